@@ -12,8 +12,8 @@ import logging
 from collections.abc import Collection, Iterable
 from typing import Final
 
-from raftkafka.broker import background
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.client.admin.throttles import FOLLOWERS, LEADERS, RATES, clear_throttles
 from raftkafka.console.clients import Clients

@@ -12,8 +12,8 @@ from contextlib import suppress
 from functools import partial
 from typing import Final, NamedTuple
 
-from raftkafka.broker import background
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.errors import RaftKafkaError

@@ -18,7 +18,7 @@ from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.groups.coordinator import GroupCoordinator
-from raftkafka.broker.links.copiers import Copiers
+from raftkafka.broker.links.leader.copiers import Copiers
 from raftkafka.broker.logs.hangs import HangWatch
 from raftkafka.broker.logs.housekeeping import Housekeeping
 from raftkafka.broker.logs.log_dirs import LogDirs

@@ -17,8 +17,8 @@ from asyncio.tasks import sleep
 from collections.abc import Callable
 from typing import Any, Final
 
-from raftkafka.broker import background
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 
 _log = logging.getLogger("raftkafka.node")
 

@@ -18,8 +18,8 @@ from typing import Final
 from raftkafka import __version__
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.system.clock import SystemClock
-from raftkafka.broker import background
-from raftkafka.broker.task_kinds import TaskKind, Unit
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
 from raftkafka.compiled.status import status as compiled_status
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import InvariantViolationError, RaftKafkaError

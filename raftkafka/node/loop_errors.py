@@ -7,8 +7,8 @@ import logging
 from collections.abc import Callable
 from typing import Any, Final
 
-from raftkafka.broker.background import KIND
-from raftkafka.broker.task_kinds import TaskKind, Unit
+from raftkafka.broker.jobs.background import KIND
+from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
 
 _log = logging.getLogger("raftkafka.node")
 

@@ -14,8 +14,8 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from raftkafka.broker import background
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
 from raftkafka.model.backup import RESTORE_MARK
 from raftkafka.model.errors import RaftKafkaError

@@ -12,8 +12,8 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from raftkafka.broker import background
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.registry import SyncSchemas, SyncSchemasResponse
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, RaftKafkaError

@@ -12,8 +12,8 @@ from functools import partial
 from typing import Any, Final
 
 from raftkafka.broker.produce.plain_writes import FailedRows
-from raftkafka.broker.requests.pending import Outcome, Pending
 from raftkafka.broker.requests.services import Services
+from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.listeners.clients.surroundings import Dispatch
 from raftkafka.model.api import Request, Response

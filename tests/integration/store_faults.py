@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from raftkafka.adapters.stores.directory import DirectoryStore
-from raftkafka.broker.tiering import cache
+from raftkafka.broker.object_store import cache
 from raftkafka.client import Admin, AlterableConfig, ConfigResource, ResourceType
 from raftkafka.ports.object_store import StoreError
 

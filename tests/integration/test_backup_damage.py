@@ -6,7 +6,9 @@ from itertools import product
 
 import pytest
 
-from raftkafka.broker.backup import rounds, saving, verifying
+from raftkafka.broker.backup.controller import rounds
+from raftkafka.broker.backup.controller import verification as verifying
+from raftkafka.broker.backup.leader import upload as saving
 from raftkafka.client import Admin, ApiError, ErrorCode, Producer, TopicPartition
 from raftkafka.model.backup import RestoreState
 from raftkafka.testing import Cluster

@@ -106,7 +106,7 @@ async def test_nothing_is_left_of_topics_groups_transactions_and_shards():
 
 
 async def test_nothing_is_left_of_a_tiered_topic(tmp_path, monkeypatch):
-    monkeypatch.setattr("raftkafka.broker.tiering.cache.IDLE_S", 1.0)
+    monkeypatch.setattr("raftkafka.broker.object_store.cache.IDLE_S", 1.0)
     gone, stays = TopicPartition(GONE, 0), TopicPartition(STAYS, 0)
     async with Cluster(nodes=3, properties=with_store(tmp_path)) as cluster, Admin(cluster.bootstrap) as admin:
         nodes = [each.node.parts for each in cluster._nodes._running.values()]
@@ -199,7 +199,7 @@ async def test_a_node_stops_its_rounds_its_restore_and_its_verification(tmp_path
         is_verifying.set()
         yield await asyncio.Event().wait()
 
-    monkeypatch.setattr("raftkafka.broker.backup.verifying.downloaded", never_downloaded)
+    monkeypatch.setattr("raftkafka.broker.backup.controller.verification.downloaded", never_downloaded)
     async with Cluster(topics=[STAYS], properties=with_backup(store)) as cluster, Admin(cluster.bootstrap) as admin:
         async with Producer(cluster.bootstrap) as producer:
             await producer.send_and_wait(STAYS, b"value")

@@ -7,7 +7,7 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from raftkafka.broker.links.survey import promotion, steps
+from raftkafka.broker.links.controller.survey import promotion, steps
 from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.client.source.cluster import OtherCluster
 from raftkafka.client.source.connection import BrokerConnection

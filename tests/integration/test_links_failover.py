@@ -12,8 +12,8 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.links.promotion import KEEPS_DELETED_KEYS
-from raftkafka.broker.links.standstill import FEW_REPLICAS
+from raftkafka.broker.links.controller.promotion.promotion import KEEPS_DELETED_KEYS
+from raftkafka.broker.links.leader.standstill import FEW_REPLICAS
 from raftkafka.client import Admin, NewPartitions, Producer, TopicPartition
 from raftkafka.metadata.commands import SetMirror
 from raftkafka.model.api.links import LinkState, MirrorState

@@ -8,7 +8,9 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.links import follower, promotion, stops
+from raftkafka.broker.links.controller import link_controller as follower
+from raftkafka.broker.links.controller.metadata import stops
+from raftkafka.broker.links.controller.promotion import promotion
 from raftkafka.client import Admin, Consumer, NewPartitions, OffsetAndMetadata, Producer, TopicPartition
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.metadata.links import PRODUCER_ID_RANGE

@@ -7,7 +7,8 @@ from collections import Counter
 
 import pytest
 
-from raftkafka.broker.backup import filling, saving
+from raftkafka.broker.backup.leader import fill as filling
+from raftkafka.broker.backup.leader import upload as saving
 from raftkafka.broker.backup.reader import Reader
 from raftkafka.client import Admin, Producer
 from raftkafka.testing import Cluster

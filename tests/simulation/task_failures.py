@@ -18,13 +18,13 @@ from random import Random
 from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import patch
 
-from raftkafka.broker import background
 from raftkafka.broker.coordinators.timers import Timers
-from raftkafka.broker.links.copy import Copy
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
+from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.partitions.reconciler import Reconciler
 from raftkafka.broker.replication.answers import Answers
-from raftkafka.broker.task_kinds import TaskKind, Unit
 from tests.simulation.loop import OWNER, Incarnation
 
 if TYPE_CHECKING:

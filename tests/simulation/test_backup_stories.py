@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import replace
 
-from raftkafka.broker.backup import cutting
+from raftkafka.broker.backup.leader import cut as cutting
 from raftkafka.storage.backup import thinning
 from tests.simulation.backup.clients import STATES, Transactor
 from tests.simulation.backup.scenario import make_world

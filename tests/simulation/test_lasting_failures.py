@@ -9,10 +9,10 @@ from unittest.mock import patch
 import pytest
 
 from raftkafka.adapters.raft.network import Network
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.links import selection
 from raftkafka.broker.replication.leader_connection import LeaderLink
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.client import Admin, Producer
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.errors import ApiError, DiskFullError

@@ -7,8 +7,8 @@ from random import Random
 
 import pytest
 
-from raftkafka.broker import background
-from raftkafka.broker.task_kinds import TaskKind, Unit
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
 from raftkafka.client import Admin
 from raftkafka.model.settings.values import FlushPolicy, LogSettings
 from raftkafka.storage.directory.log_directory import LogDirectory

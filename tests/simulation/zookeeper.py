@@ -11,7 +11,7 @@ from collections import Counter, deque
 from random import Random
 from typing import Any
 
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.settings.values import Listener
 from raftkafka.model.zookeeper.acl import OPEN_ACL

@@ -8,7 +8,7 @@ from benchmarks.scenarios.stalls import figures_of
 from benchmarks.stalls.links import RowFailedError, breadth, checked
 from benchmarks.stalls.rows import ROWS
 from benchmarks.stalls.table import Result
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.api import requests
 from raftkafka.wire.kafka.apis import VERSIONS
 

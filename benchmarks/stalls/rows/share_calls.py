@@ -10,7 +10,7 @@ from benchmarks.stalls.row import ask, job, nothing
 from benchmarks.stalls.rows.share_records import _deep
 from benchmarks.stalls.scene import LOGIN, Scene
 from benchmarks.stalls.workers import Worker
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.share_calls import CallShareMembers, ShareCall
 

@@ -18,7 +18,7 @@ from benchmarks.stalls.links import demand
 from benchmarks.stalls.row import Row, job
 from benchmarks.stalls.rows.records import values
 from benchmarks.stalls.scene import OBJECTS, PATIENCE_MS, Scene, until
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.tiering.upload import PAGE_CHUNKS
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition
 from raftkafka.model.api.offsets import EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED, MAX_TIMESTAMP

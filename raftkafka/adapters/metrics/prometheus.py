@@ -16,7 +16,7 @@ from raftkafka import __version__
 from raftkafka.adapters.metrics import table
 from raftkafka.adapters.metrics.exposition import family, histograms, states, value
 from raftkafka.adapters.metrics.histogram import Histogram
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.compiled.status import status as compiled_status
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced

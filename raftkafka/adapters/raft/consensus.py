@@ -28,9 +28,9 @@ from raftkafka.adapters.raft.pysyncobj_fixes import Fixes
 from raftkafka.adapters.raft.transfer import CHUNK_BYTES
 from raftkafka.adapters.raft.voter_changes import VoterChanges
 from raftkafka.adapters.raft.voters import Quorum, VoterBook, VoterSet, decode, encode
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.own_history import OwnHistory
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model import errors
 from raftkafka.model.ids import NodeId, RaftIndex, Term
 from raftkafka.model.lineage import Lineage

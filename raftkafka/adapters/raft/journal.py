@@ -22,8 +22,8 @@ from raftkafka.adapters.raft import journal_records as records
 from raftkafka.adapters.raft.journal_load import load, segment_name
 from raftkafka.adapters.raft.library import Entry
 from raftkafka.adapters.raft.synced_end import SyncedEnd
-from raftkafka.broker import background
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError
 from raftkafka.ports.disk import Disk, File
 from raftkafka.ports.probe import Probe

@@ -26,9 +26,9 @@ from raftkafka.adapters.raft.link import Link
 from raftkafka.adapters.raft.log_limit import LimitedLog
 from raftkafka.adapters.raft.messages import Answer, AppendEntries, Message, decode, encode
 from raftkafka.adapters.raft.patience import Patience
-from raftkafka.broker import background
 from raftkafka.broker.access.audit import Refusals, visitor
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.client.connection.names import connect
 from raftkafka.model.api.sasl import CLUSTER_SECRET
 from raftkafka.model.errors import StartupError

@@ -18,8 +18,8 @@ from raftkafka.adapters.raft.journal import Journal
 from raftkafka.adapters.raft.library import SERIALIZER_STATE, Entry
 from raftkafka.adapters.raft.snapshot import SNAPSHOT_MAX_BYTES, Snapshot, SnapshotStore, decode
 from raftkafka.adapters.raft.voters import VoterBook
-from raftkafka.broker import background
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import CorruptionError, DiskFullError, InvariantViolationError, StorageError
 from raftkafka.model.ids import RaftIndex

@@ -6,8 +6,8 @@ from collections import Counter
 from typing import Any, Final
 
 from raftkafka.broker.authorization.rules import SENTENCES, Access
-from raftkafka.broker.requests.partial_refusals import Proceed, refuse_rows
-from raftkafka.broker.requests.pending import Outcome
+from raftkafka.broker.responses.partial_refusals import Proceed, refuse_rows
+from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api import configs as api
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType

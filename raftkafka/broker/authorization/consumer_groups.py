@@ -13,8 +13,8 @@ from typing import Final
 
 from raftkafka.broker.authorization.authorizer import caller_of
 from raftkafka.broker.authorization.rules import SENTENCES, Access, on_each
-from raftkafka.broker.requests.partial_refusals import Proceed, after
-from raftkafka.broker.requests.pending import Outcome
+from raftkafka.broker.responses.partial_refusals import Proceed, after
+from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api import Response
 from raftkafka.model.api import consumer_groups as api
 from raftkafka.model.context import RequestContext

@@ -12,8 +12,8 @@ from functools import partial
 from typing import Any, Final
 
 from raftkafka.broker.authorization.authorizer import Authorizer
-from raftkafka.broker.requests.partial_refusals import Proceed, refuse_rows
-from raftkafka.broker.requests.pending import Outcome
+from raftkafka.broker.responses.partial_refusals import Proceed, refuse_rows
+from raftkafka.broker.responses.pending import Outcome
 from raftkafka.metadata.image import Image
 from raftkafka.model.api import Response, response_of
 from raftkafka.model.context import RequestContext

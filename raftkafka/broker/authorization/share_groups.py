@@ -9,8 +9,8 @@ from typing import Any, Final, TypeVar
 from raftkafka.broker.authorization.consumer_groups import HIDDEN_TOPIC, why_not_describe
 from raftkafka.broker.authorization.rules import SENTENCES, Access, on_each
 from raftkafka.broker.authorization.topics import check_fetch
-from raftkafka.broker.requests.partial_refusals import Proceed, after
-from raftkafka.broker.requests.pending import Outcome
+from raftkafka.broker.responses.partial_refusals import Proceed, after
+from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api import Request, Response, response_of
 from raftkafka.model.api import share_groups as api
 from raftkafka.model.api.share_fetch import MEMBER_ID_MAX_CHARS, ShareAcknowledge, ShareFetch

@@ -30,8 +30,8 @@ from raftkafka.broker.authorization.rules import (
     topic_rows,
     unrestricted,
 )
-from raftkafka.broker.requests.partial_refusals import Proceed
-from raftkafka.broker.requests.pending import Outcome
+from raftkafka.broker.responses.partial_refusals import Proceed
+from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api import Request
 from raftkafka.model.api.acls import CreateAcls, DeleteAcls, DescribeAcls
 from raftkafka.model.api.backup import (

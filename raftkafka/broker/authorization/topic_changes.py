@@ -12,8 +12,8 @@ from dataclasses import replace
 from typing import Any, Final
 
 from raftkafka.broker.authorization.rules import SENTENCES, Access
-from raftkafka.broker.requests.partial_refusals import Proceed, after, refuse_rows
-from raftkafka.broker.requests.pending import Outcome
+from raftkafka.broker.responses.partial_refusals import Proceed, after, refuse_rows
+from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api import Response
 from raftkafka.model.api import topics as api
 from raftkafka.model.api.partitions import CreatePartitions, GrownTopic

@@ -10,8 +10,8 @@ from typing import Final
 from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.authorization.rules import ERRORS, Access, topic_rows
 from raftkafka.broker.authorization.topic_changes import why_not_create
-from raftkafka.broker.requests.partial_refusals import Proceed, after
-from raftkafka.broker.requests.pending import Outcome
+from raftkafka.broker.responses.partial_refusals import Proceed, after
+from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata, MetadataResponse, TopicMetadata
 from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartitionResponse, DeleteRecordsResponse

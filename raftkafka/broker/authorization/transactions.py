@@ -6,8 +6,8 @@ from dataclasses import replace
 from typing import Final
 
 from raftkafka.broker.authorization.rules import Access, on_each
-from raftkafka.broker.requests.partial_refusals import Proceed, after
-from raftkafka.broker.requests.pending import Outcome
+from raftkafka.broker.responses.partial_refusals import Proceed, after
+from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api import transactions as api
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import PartitionIndex

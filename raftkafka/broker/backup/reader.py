@@ -10,8 +10,8 @@ from collections.abc import AsyncGenerator, Callable, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
-from raftkafka.broker.tiering.cache import loaded
-from raftkafka.broker.tiering.objects import Objects, key_of
+from raftkafka.broker.object_store.cache import loaded
+from raftkafka.broker.object_store.objects import Objects, key_of
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.command_codec import UnknownCommandError
 from raftkafka.model.api.backup_steps import Piece

@@ -7,20 +7,20 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Any, Final, cast
 
-from raftkafka.broker import background
-from raftkafka.broker.backup import choosing
-from raftkafka.broker.backup.cutting import Cutter
-from raftkafka.broker.backup.filling import fill
-from raftkafka.broker.backup.positions import store_positions
-from raftkafka.broker.backup.restoring import Restorer, begin_restore, describe
-from raftkafka.broker.backup.rounds import Rounds
-from raftkafka.broker.backup.saving import Saver
+from raftkafka.broker.backup.controller import choosing
+from raftkafka.broker.backup.controller.restore import Restorer, begin_restore, describe
+from raftkafka.broker.backup.controller.rounds import Rounds
+from raftkafka.broker.backup.controller.verification import Verifications
+from raftkafka.broker.backup.group_offsets import store_positions
+from raftkafka.broker.backup.leader.cut import Cutter
+from raftkafka.broker.backup.leader.fill import fill
+from raftkafka.broker.backup.leader.upload import Saver
 from raftkafka.broker.backup.sources import OpenStore, Sources
-from raftkafka.broker.backup.verifying import Verifications
+from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.controller.queue import Decide
-from raftkafka.broker.links.site import Site
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.requests.services import Services
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.tiering.tiering import Tiering
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import restores
@@ -36,7 +36,9 @@ _OFF: Final = "the controller has backup.enable=false, and deletes the last poin
 
 
 class Backups:
-    def __init__(self, services: Services, site: Site, tiering: Tiering | None, open_store: OpenStore) -> None:
+    def __init__(
+        self, services: Services, site: ControllerContext, tiering: Tiering | None, open_store: OpenStore
+    ) -> None:
         self._services, self._site, self._tiering = services, site, tiering
         self._sources = Sources(site, None if tiering is None else tiering.objects.store, open_store)
         self._cutter = Cutter(services)
@@ -109,7 +111,7 @@ class Backups:
             kind: Any = response_of(type(request))
             return cast("Response", kind(error_code=refusal.code, error_message=fitted(refusal.message)))
 
-    async def _serve(self, site: Site, request: api.BackupRequest) -> Response:
+    async def _serve(self, site: ControllerContext, request: api.BackupRequest) -> Response:
         match request:
             case api.DescribeBackup():
                 return await in_slices(self._describe)

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Final
 
 from raftkafka.broker.backup.reader import Reader
-from raftkafka.broker.links.site import Site
+from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.model import cbor
 from raftkafka.model.api.backup import BackupSource, StoreAccess
 from raftkafka.model.backup import Restore
@@ -32,7 +32,7 @@ _SETTINGS: Final = ("endpoint", "region", "account", "access_key", "secret_key")
 class Sources:
     """The methods raise ApiError."""
 
-    def __init__(self, site: Site, own_store: ObjectStore | None, open_store: OpenStore) -> None:
+    def __init__(self, site: ControllerContext, own_store: ObjectStore | None, open_store: OpenStore) -> None:
         self._site, self._own_store, self._open_store = site, own_store, open_store
         self._of_restore: tuple[str, Reader] | None = None
 

@@ -19,8 +19,6 @@ from functools import partial
 from random import Random
 from typing import Any, Final, Protocol
 
-from raftkafka.broker import background
-from raftkafka.broker.background import Tasks
 from raftkafka.broker.controller.disk_watch import DiskWatch
 from raftkafka.broker.controller.leader_balance import LeaderBalance
 from raftkafka.broker.controller.liveness import BrokerLiveness
@@ -30,9 +28,11 @@ from raftkafka.broker.controller.schemas_guard import names_schemas, without_har
 from raftkafka.broker.controller.successors import Successors
 from raftkafka.broker.controller.upkeep import Mover
 from raftkafka.broker.controller.upkeep_requests import UpkeepRequests
-from raftkafka.broker.links.service import Links
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.background import Tasks
+from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.links.controller.service import Links
 from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.broker.zookeeper.upkeep import ZooKeeperUpkeep
 from raftkafka.metadata.decide import (

@@ -12,9 +12,9 @@ from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import Decision, elections
 from raftkafka.metadata.image import Image

@@ -17,9 +17,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_reserved_slices
 from raftkafka.metadata.apply import apply_all
 from raftkafka.metadata.command_codec import UnstorableError, encode_checked, entries_of

@@ -16,9 +16,9 @@ from dataclasses import replace
 from enum import Enum
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import SetUpkeep
 from raftkafka.metadata.decide import Decision

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any, Final
 
-from raftkafka.broker.requests.partial_refusals import Proceed, refuse_rows
+from raftkafka.broker.responses.partial_refusals import Proceed, refuse_rows
 from raftkafka.metadata import commands
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.image import Image

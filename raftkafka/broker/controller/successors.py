@@ -13,10 +13,10 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.replication.inquiry import ask_replicas
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import ElectSuccessor

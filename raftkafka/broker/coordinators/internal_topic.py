@@ -12,10 +12,10 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.group.partition_of import partition_of
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic

@@ -14,10 +14,10 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Final, Generic, Protocol, TypeVar
 
-from raftkafka.broker import background
 from raftkafka.broker.backlog import Backlog
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import LeaderEpoch

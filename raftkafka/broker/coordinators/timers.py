@@ -12,10 +12,10 @@ from heapq import heappop, heappush
 from math import inf
 from typing import Generic, TypeVar
 
-from raftkafka.broker import background
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.coordinators.log import Settle
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import pause

@@ -13,7 +13,7 @@ from typing import Final
 from raftkafka.broker.fetch.lane import Lane
 from raftkafka.broker.fetch.request import FetchRequest
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
-from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.model.api.fetch import FetchResponse
 
 REREAD_FREE_BYTES: Final = 1 << 20

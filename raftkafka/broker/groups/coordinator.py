@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import islice
 
-from raftkafka.broker import background
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.coordinators.shards import Shards
@@ -21,9 +20,10 @@ from raftkafka.broker.groups.consumer_groups import Soon
 from raftkafka.broker.groups.pace import HeartbeatPace
 from raftkafka.broker.groups.parts import NodeParts
 from raftkafka.broker.groups.shard import GroupShard
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.commits import CommitPlan, WhyNot, plan_commit
 from raftkafka.group.effects import GroupState

@@ -16,11 +16,11 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import Final, TypeVar
 
-from raftkafka.broker import background
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded, Settle, told_to_clients
 from raftkafka.broker.coordinators.timers import awaited
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.group.group import Group
 from raftkafka.group.records import GroupLogRecord
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -12,7 +12,6 @@ from asyncio.tasks import sleep
 from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
-from raftkafka.broker import background
 from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded
 from raftkafka.broker.coordinators.timers import awaited
 from raftkafka.broker.groups.classic_groups import ClassicGroups
@@ -21,7 +20,8 @@ from raftkafka.broker.groups.offset_writer import OffsetWriter
 from raftkafka.broker.groups.parts import NodeParts, ShardParts
 from raftkafka.broker.groups.share_groups import ShareGroups
 from raftkafka.broker.groups.share_states import ShareStateKeeper
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.commits import CommitPlan

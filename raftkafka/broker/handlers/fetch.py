@@ -23,8 +23,8 @@ from raftkafka.broker.fetch.sessions import FetchSessions
 from raftkafka.broker.handlers.controller import NodesOnly
 from raftkafka.broker.replication.gathering import Gathering
 from raftkafka.broker.replication.progress import note_idle, note_progress
-from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.turns import in_reserved_slices, in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image

@@ -15,8 +15,8 @@ from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.produce.checked_rows import CheckedPartition
 from raftkafka.broker.produce.checks import CheckingProduce
 from raftkafka.broker.produce.commits import PendingProduce, PendingProduces
-from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.transactions.producing import TransactionalProduce
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.context import RequestContext

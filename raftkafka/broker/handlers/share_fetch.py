@@ -11,8 +11,8 @@ from raftkafka.broker.handlers.controller import NodesOnly
 from raftkafka.broker.handlers.share_groups import check_supported
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
-from raftkafka.broker.requests.pending import Pending
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.shares import acknowledging
 from raftkafka.broker.shares.acknowledging import Acknowledging
 from raftkafka.broker.shares.calls import tours

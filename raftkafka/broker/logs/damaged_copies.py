@@ -12,9 +12,9 @@ from asyncio.tasks import sleep
 from contextlib import suppress
 from typing import Final, NamedTuple
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.directory_in_use import DirectoryInUse
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.errors import FileError, StorageError

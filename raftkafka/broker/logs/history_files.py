@@ -18,11 +18,11 @@ from typing import Final
 
 from crc32c import crc32c
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.found_logs import is_wanted
 from raftkafka.broker.logs.log_dir import OpenLogDir
 from raftkafka.broker.membership.own_history import OwnHistory
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError
 from raftkafka.model.ids import TopicIdPartition

@@ -12,8 +12,8 @@ from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from functools import partial
 
-from raftkafka.broker import background
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.errors import DiskFullError, StorageError
 from raftkafka.model.frozen import frozen
 

@@ -14,13 +14,13 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, suppress
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.directory_in_use import DirectoryInUse
 from raftkafka.broker.logs.flusher import SHARE, SHARE_MIN, Flusher
 from raftkafka.broker.logs.journal_writer import PORTION_BYTES, JournalWriter
 from raftkafka.broker.logs.late_sync import AFTER_JOURNAL_S, LateSync
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.errors import CorruptionError, DiskFullError, FileError, StorageError
 from raftkafka.model.ids import Offset, TopicIdPartition
 from raftkafka.ports.disk import Disk

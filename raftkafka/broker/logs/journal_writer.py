@@ -15,10 +15,10 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.errors import DiskFullError, FileError, StorageError
 from raftkafka.ports.disk import Disk
 from raftkafka.ports.probe import Probe

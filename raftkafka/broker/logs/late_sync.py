@@ -11,8 +11,8 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Final
 
-from raftkafka.broker import background
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.errors import StorageError
 
 AFTER_SEGMENTS_S: Final = 0.02

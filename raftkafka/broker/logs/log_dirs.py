@@ -14,8 +14,9 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker import background
 from raftkafka.broker.configs.live_settings import LiveSettings
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.damaged_copies import DamagedCopies
 from raftkafka.broker.logs.disk_space import DiskSpace, Health
 from raftkafka.broker.logs.flusher import Flusher
@@ -25,7 +26,6 @@ from raftkafka.broker.logs.journal_upkeep import JournalUpkeep
 from raftkafka.broker.logs.journal_writer import JournalWriter, journaled_logs_max
 from raftkafka.broker.logs.log_dir import OpenLogDir
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image, PartitionState, Topic
 from raftkafka.model.disk_room import roomiest

@@ -11,7 +11,7 @@ from functools import cache, partial
 from typing import Any, Final
 
 from raftkafka.broker.controller.controller import Controller
-from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.turns import in_slices
 from raftkafka.model import cbor
 from raftkafka.model.api import Request, Response

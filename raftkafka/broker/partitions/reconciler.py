@@ -15,13 +15,13 @@ from collections.abc import Callable, Collection, Iterable
 from itertools import chain
 from typing import Protocol
 
-from raftkafka.broker import background
 from raftkafka.broker.configs.live_settings import LiveSettings
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.fetcher import Fetchers
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_reserved_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, PartitionState, Topic

@@ -19,7 +19,7 @@ from typing import Any, Final
 from raftkafka._cores import usable_cores
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.produce.checked_rows import RowChecks, copied
-from raftkafka.broker.requests.pending import Outcome, Pending
+from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.broker.turns import in_slices
 from raftkafka.compiled import COMPILED
 from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse

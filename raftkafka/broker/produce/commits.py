@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
-from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.produce import ProducePartitionResponse, ProduceResponse
 from raftkafka.model.errors import ErrorCode

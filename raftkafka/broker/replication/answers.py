@@ -16,13 +16,13 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any, Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.broker.partitions.head_rules import may_follow
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.followed import BEYOND_END, Followed
 from raftkafka.broker.replication.truncations import Truncations
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.compiled import COMPILED
 from raftkafka.model.api.fetch import EpochEndOffset, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError

@@ -13,10 +13,10 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from itertools import islice
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.broker_lifecycle import AlterPartition, AlterPartitionItem, AlterPartitionResponse
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -11,10 +11,10 @@ from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import StorageError
 from raftkafka.model.ids import Offset

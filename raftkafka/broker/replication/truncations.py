@@ -6,9 +6,9 @@ the fetcher pauses the partition and asks again. The leader then repeats where t
 
 from __future__ import annotations
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.model.ids import Offset

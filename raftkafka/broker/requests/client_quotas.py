@@ -14,7 +14,7 @@ from dataclasses import replace
 from typing import Any, Final, NamedTuple, TypeVar
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.requests.pending import Outcome, mapped
+from raftkafka.broker.responses.pending import Outcome, mapped
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, QuotaEntity
 from raftkafka.metadata.quotas import CONSUMER_BYTE_RATE, PRODUCER_BYTE_RATE, REQUEST_PERCENTAGE, QuotaOf, quota_of

@@ -9,8 +9,8 @@ from operator import attrgetter
 from typing import Any, Final
 
 from raftkafka.broker.requests.client_quotas import ClientQuotas, with_throttle
-from raftkafka.broker.requests.pending import Outcome, Pending, adapted, mapped, outcome_of
 from raftkafka.broker.requests.services import Routes
+from raftkafka.broker.responses.pending import Outcome, Pending, adapted, mapped, outcome_of
 from raftkafka.model.api import Request, name_of, response_of
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.produce import Produce, ProduceResponse

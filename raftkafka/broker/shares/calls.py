@@ -13,11 +13,11 @@ from asyncio.tasks import sleep
 from functools import partial
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.shares.sessions import Session, Sessions
 from raftkafka.broker.shares.share_partition import SharePartition
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.share_calls import CallShareMembers, ShareCall
 from raftkafka.model.api.share_fetch import RECORD_LIMIT

@@ -15,7 +15,7 @@ from typing import Final, TypeVar
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
-from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.shares import acknowledging
 from raftkafka.broker.shares.acknowledging import FINE, Acknowledging, Verdict, check_right, verdict_of
 from raftkafka.broker.shares.reading import ShareReader, Taken

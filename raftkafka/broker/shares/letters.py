@@ -19,7 +19,7 @@ from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.partitions.either_tier import read_cold
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.produce.commits import PendingProduce, PendingProduces
-from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image, Topic

@@ -16,14 +16,14 @@ from typing import Any, Final, NamedTuple, Protocol
 from weakref import WeakValueDictionary
 from zlib import crc32
 
-from raftkafka.broker import background
 from raftkafka.broker.coordinators.timers import Timers
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.shares.accounted import AccountedDeliveries
 from raftkafka.broker.shares.open_batches import OpenBatches
 from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.state_exchange import StateLink
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.group_configs import reset_age_ms
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import mutable

@@ -5,8 +5,8 @@ As in a local log, whole chunks and segments go, oldest first.
 
 from __future__ import annotations
 
+from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.tiering.objects import Objects
 from raftkafka.model.ids import Offset, TimestampMs
 
 

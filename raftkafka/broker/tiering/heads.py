@@ -11,10 +11,10 @@ from contextlib import suppress
 from itertools import islice
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.api.tiers import AlterTiers, AlterTiersResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import LeaderEpoch, NodeId

@@ -12,13 +12,13 @@ from contextlib import suppress
 from random import Random
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.object_store.objects import Objects
+from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.tiering import expiry
 from raftkafka.broker.tiering.heads import Heads
-from raftkafka.broker.tiering.objects import Objects
-from raftkafka.broker.tiering.owner import Owner
 from raftkafka.broker.tiering.problems import Problems, Work
 from raftkafka.broker.tiering.upload import Upload
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError

@@ -13,11 +13,11 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.requests.services import Services
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.tiering.leaders import Leaders
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.log_dirs import DescribeLogDirs, DescribeLogDirsResponse

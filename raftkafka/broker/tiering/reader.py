@@ -11,9 +11,9 @@ from contextlib import suppress
 from itertools import islice
 from typing import Final
 
+from raftkafka.broker.object_store.cache import NotLoadedError
+from raftkafka.broker.object_store.objects import Objects, key_of
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.tiering.cache import NotLoadedError
-from raftkafka.broker.tiering.objects import Objects, key_of
 from raftkafka.model.ids import Offset
 from raftkafka.ports.object_store import StoreError
 from raftkafka.storage.read.planned_read import ReadResult

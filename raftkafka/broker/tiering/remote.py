@@ -10,11 +10,11 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 
+from raftkafka.broker.object_store.cache import NotLoadedError, loaded
+from raftkafka.broker.object_store.objects import ROW_BYTES, Objects
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.tiering import reader
-from raftkafka.broker.tiering.cache import NotLoadedError, loaded
 from raftkafka.broker.tiering.heads import Heads
-from raftkafka.broker.tiering.objects import ROW_BYTES, Objects
 from raftkafka.broker.tiering.problems import Problems, Work
 from raftkafka.broker.tiering.times import TimeSearch
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode

@@ -13,20 +13,20 @@ from functools import partial
 from random import Random
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.disk_space import DiskSpace
+from raftkafka.broker.object_store.garbage_collection import Sweep
+from raftkafka.broker.object_store.objects import Objects
+from raftkafka.broker.object_store.ownership import UNCONFIRMED, Owner
+from raftkafka.broker.object_store.takeover import take_over
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.requests.services import Services
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.tiering.heads import Heads
 from raftkafka.broker.tiering.leaders import Leaders
-from raftkafka.broker.tiering.objects import Objects
-from raftkafka.broker.tiering.owner import UNCONFIRMED, Owner
 from raftkafka.broker.tiering.pressure import Pressure
 from raftkafka.broker.tiering.problems import Problems, Work
 from raftkafka.broker.tiering.remote import Remote
-from raftkafka.broker.tiering.sweep import Sweep
-from raftkafka.broker.tiering.takeover import take_over
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.changes import Changes

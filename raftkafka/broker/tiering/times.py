@@ -11,8 +11,8 @@ from functools import partial
 from operator import attrgetter, itemgetter
 from typing import TypeVar
 
-from raftkafka.broker.tiering.cache import loaded
-from raftkafka.broker.tiering.objects import Objects, key_of
+from raftkafka.broker.object_store.cache import loaded
+from raftkafka.broker.object_store.objects import Objects, key_of
 from raftkafka.model.api.offsets import MAX_TIMESTAMP
 from raftkafka.record.scanning import TIME_MAX
 from raftkafka.storage.read.lookup import Found

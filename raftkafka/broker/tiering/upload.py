@@ -12,10 +12,10 @@ from functools import partial
 from random import Random
 from typing import Final
 
+from raftkafka.broker.object_store.cache import loaded
+from raftkafka.broker.object_store.objects import Objects
+from raftkafka.broker.object_store.puts import Puts
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.tiering.cache import loaded
-from raftkafka.broker.tiering.objects import Objects
-from raftkafka.broker.tiering.puts import Puts
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.ids import Offset, TimestampMs
 from raftkafka.model.tiers import Head

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
-from raftkafka.broker import background
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.coordinators.shards import Shards
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.transactions.hold import CommitHold
 from raftkafka.broker.transactions.marking import MarkerSender, MarkerWriter
 from raftkafka.broker.transactions.shard import TransactionShard

@@ -8,9 +8,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.links import PRODUCER_ID_RANGE
 from raftkafka.model.api.producers import AllocateProducerIds, AllocateProducerIdsResponse
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -13,12 +13,12 @@ from functools import partial
 from struct import Struct
 from typing import Final
 
-from raftkafka.broker import background
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.produce.checked_rows import copied
-from raftkafka.broker.requests.pending import Outcome, Pending
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.produce import Produce, ProducePartitionResponse, ProduceResponse

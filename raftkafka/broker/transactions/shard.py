@@ -15,9 +15,9 @@ from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from typing import Final
 
-from raftkafka.broker import background
 from raftkafka.broker.coordinators.log import CoordinatorLog
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.transactions.deadlines import Deadlines
 from raftkafka.broker.transactions.hold import CommitHold
 from raftkafka.broker.transactions.marking import MarkerSender

@@ -10,8 +10,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from raftkafka.broker import background
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.zookeeper.sessions import PURPOSE, Client, PortParts, Sessions
 from raftkafka.metadata.znodes.draft import Outcome
 from raftkafka.model.api.znodes import ChangeZnodes, ChangeZnodesResponse

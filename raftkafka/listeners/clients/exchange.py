@@ -13,7 +13,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
-from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.listeners.clients.authentication import SASL_APIS, ConnectionAuthentication, may_precede_node_login
 from raftkafka.listeners.clients.hold import Hold
 from raftkafka.listeners.clients.outlet import Outlet

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.model.fetch_memory import Reserved
 from raftkafka.ports.sender import FramePart
 from raftkafka.wire.session import Incoming

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from raftkafka.broker.access.audit import Refusals
-from raftkafka.broker.requests.pending import Outcome
+from raftkafka.broker.responses.pending import Outcome
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.arrivals import Arrivals
 from raftkafka.listeners.clients.hold import Gate

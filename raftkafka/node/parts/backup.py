@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 
+from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.controller.queue import Decide
-from raftkafka.broker.links.site import Site
 from raftkafka.broker.requests.services import Services
 from raftkafka.model.api import Response
 from raftkafka.model.api.backup import BackupRequest, DescribeBackup, DescribeBackupResponse
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class BackupPart:
-    def __init__(self, services: Services, site: Site, tiering: Tiering | None) -> None:
+    def __init__(self, services: Services, site: ControllerContext, tiering: Tiering | None) -> None:
         self._services, self._site, self._tiering = services, site, tiering
         self.built: Backups | None = None
         if services.settings.object_store.backup_enable:

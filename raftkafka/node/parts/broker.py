@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from raftkafka.adapters.system.allocator import release_free_memory
 from raftkafka.broker.fetch.memory import FetchMemory
-from raftkafka.broker.links.copiers import Copiers
+from raftkafka.broker.links.leader.copiers import Copiers
 from raftkafka.broker.membership.catch_up import CatchUp
 from raftkafka.broker.membership.file_watch import FileWatch
 from raftkafka.broker.partitions.partition import Partition

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.cleaner import LogCleaner
 from raftkafka.broker.logs.housekeeping import Duty, Housekeeping
 from raftkafka.broker.membership.file_watch import LOOK_INTERVAL_S
 from raftkafka.broker.replication.isr import IsrProposer
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.shares.shares import TIDY_INTERVAL_S
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.node.parts.given import Given

@@ -27,7 +27,7 @@ from raftkafka.node.parts.security import Security
 from raftkafka.ports.access import Caller
 
 if TYPE_CHECKING:
-    from raftkafka.broker.access.caller_view import CallerViews, View
+    from raftkafka.broker.caller_view import CallerViews, View
     from raftkafka.client.connection.pool import Channel, Connect
     from raftkafka.console.node import ConnectAs
     from raftkafka.listeners.http.app import Console
@@ -80,7 +80,7 @@ def http_port(
 
     @cache
     def views() -> CallerViews:
-        from raftkafka.broker.access.caller_view import CallerViews
+        from raftkafka.broker.caller_view import CallerViews
 
         return CallerViews(services, security.authorizer, probe)
 

@@ -10,11 +10,11 @@ from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.configs.voter_count import voter_count
+from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.controller.controller import Controller, Guard
 from raftkafka.broker.controller.disk_watch import DiskWatch
 from raftkafka.broker.controller.queue import ControllerQueue
-from raftkafka.broker.links.service import Links
-from raftkafka.broker.links.site import Site
+from raftkafka.broker.links.controller.service import Links
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.own_history import OwnHistory, landmarks_of
 from raftkafka.model.frozen import frozen
@@ -34,7 +34,7 @@ class Raft:
     controller: Controller
     channel: ControllerChannel
     links: Links
-    site: Site
+    site: ControllerContext
 
 
 def voters_left(given: Given, raft: Raft) -> int:
@@ -94,7 +94,7 @@ def build_raft(
     )
     queue, random = _controller_queue(given, consensus, tracing), given.new_random()
     disks = DiskWatch(store=store, peers=peers)
-    site = Site(
+    site = ControllerContext(
         store=store,
         live=live,
         peers=peers,

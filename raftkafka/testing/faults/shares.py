@@ -12,8 +12,8 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Final
 
-from raftkafka.broker.requests.partial_refusals import Proceed, after
-from raftkafka.broker.requests.pending import Outcome
+from raftkafka.broker.responses.partial_refusals import Proceed, after
+from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api.share_fetch import CLOSE_EPOCH, OPEN_EPOCH, ShareAcknowledge, ShareFetch, SharePartitionRow
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import GroupId, MemberId, PartitionIndex, TopicIdPartition

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextvars import ContextVar
 from typing import Final
 
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.ports.object_store import Content
 from raftkafka.storage.backup import names
 from tests.simulation.backup.copies import Reading

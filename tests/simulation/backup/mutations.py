@@ -7,13 +7,13 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.broker.backup import saving
-from raftkafka.broker.backup.cutting import Brake, Cutter
-from raftkafka.broker.backup.keeping import Keeping
-from raftkafka.broker.backup.rounds import Rounds
-from raftkafka.broker.backup.uploads import Uploads
+from raftkafka.broker.backup.controller.live_objects import Keeping
+from raftkafka.broker.backup.controller.rounds import Rounds
+from raftkafka.broker.backup.controller.upload import Uploads
+from raftkafka.broker.backup.leader import upload as saving
+from raftkafka.broker.backup.leader.cut import Brake, Cutter
+from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.tiering.owner import Owner
 from raftkafka.broker.transactions.hold import CommitHold
 from raftkafka.model.ids import NO_EPOCH
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup

@@ -10,9 +10,12 @@ from functools import partial
 from typing import Any, Final
 from unittest.mock import patch
 
-from raftkafka.broker.backup import fills, merging, rounds, saving
-from raftkafka.broker.backup.cutting import Cutter
-from raftkafka.broker.tiering import objects
+from raftkafka.broker.backup.controller import fill as fills
+from raftkafka.broker.backup.controller import merge as merging
+from raftkafka.broker.backup.controller import rounds
+from raftkafka.broker.backup.leader import upload as saving
+from raftkafka.broker.backup.leader.cut import Cutter
+from raftkafka.broker.object_store import objects
 from raftkafka.broker.tiering.problems import Work
 from raftkafka.broker.transactions.marking import MarkerWriter
 from raftkafka.client import ConfigResource

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from raftkafka.broker.authorization.authorizer import Authorizer
-from raftkafka.broker.links.rights import Rights
+from raftkafka.broker.links.controller.metadata.rights import Rights
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.metadata.commands import RemoveAcl
 from raftkafka.storage.cleanup import compaction

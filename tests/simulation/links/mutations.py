@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.broker.links import verification
-from raftkafka.broker.links.copy import Copy
-from raftkafka.broker.links.gaps import Sightings
-from raftkafka.broker.links.groups import Groups
-from raftkafka.broker.links.switch import Switch
+from raftkafka.broker.links.controller.metadata.groups import Groups
+from raftkafka.broker.links.controller.promotion import verification
+from raftkafka.broker.links.controller.promotion.switch import Switch
+from raftkafka.broker.links.leader.copy import Copy
+from raftkafka.broker.links.leader.gaps import Sightings
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.api.links import MirrorState
 from raftkafka.record.header import iter_headers

@@ -6,9 +6,10 @@ from dataclasses import replace
 from math import inf
 from typing import Any
 
-from raftkafka.broker.links import description, right_words
-from raftkafka.broker.links.progress import Progress
-from raftkafka.broker.links.rights import Rights
+from raftkafka.broker.links.controller.metadata import right_words
+from raftkafka.broker.links.controller.metadata.rights import Rights
+from raftkafka.broker.links.controller.status import description
+from raftkafka.broker.links.controller.status.progress import Progress
 from raftkafka.metadata.applying import mirroring
 from raftkafka.metadata.decide import acls
 from raftkafka.model.source_rights import SourceAcls

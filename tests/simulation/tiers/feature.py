@@ -9,8 +9,10 @@ from contextlib import ExitStack, contextmanager
 from typing import Any, Final
 from unittest.mock import patch
 
+from raftkafka.broker.object_store import cache, objects
+from raftkafka.broker.object_store import ownership as owner
 from raftkafka.broker.partitions import head_rules
-from raftkafka.broker.tiering import cache, objects, owner, tiering, upload
+from raftkafka.broker.tiering import tiering, upload
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.storage.append.truncation import LogTruncation
 from raftkafka.storage.tier import blocks

@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from raftkafka.broker.object_store.cache import Cache
+from raftkafka.broker.object_store.garbage_collection import Sweep
+from raftkafka.broker.object_store.objects import Objects
+from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions import head_rules
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.tiering.cache import Cache
-from raftkafka.broker.tiering.objects import Objects
-from raftkafka.broker.tiering.owner import Owner
 from raftkafka.broker.tiering.remote import Remote
-from raftkafka.broker.tiering.sweep import Sweep
 from raftkafka.model.errors import ApiError
 from raftkafka.ports.object_store import StoreError
 from raftkafka.replica.aborted import AbortedTransactions

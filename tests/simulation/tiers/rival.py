@@ -10,8 +10,8 @@ from random import Random
 from types import SimpleNamespace
 from typing import Any, Final
 
-from raftkafka.broker.task_kinds import TaskKind
-from raftkafka.broker.tiering.owner import Owner
+from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.ports.object_store import StoreError
 from raftkafka.storage.tier import names

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from raftkafka.adapters.peers.pool import NodePeers
-from raftkafka.broker.requests.pending import adapted
+from raftkafka.broker.responses.pending import adapted
 from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.api.cluster import DescribeCluster, DescribeClusterResponse, DescribeQuorum, DescribeQuorumResponse
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse

@@ -12,7 +12,6 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
-from raftkafka.broker import background
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.controller.queue import ControllerQueue
@@ -23,6 +22,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.offsets_topic import offsets_topic
 from raftkafka.broker.handlers.fetch import FetchHandler
 from raftkafka.broker.handlers.produce import ProduceHandler
+from raftkafka.broker.jobs import background
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.metadata_store import MetadataStore

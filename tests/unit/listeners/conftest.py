@@ -9,7 +9,7 @@ import pytest
 import uvloop
 
 from raftkafka.adapters.workers.sender import SENDER
-from raftkafka.broker.requests.pending import adapted
+from raftkafka.broker.responses.pending import adapted
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.ids import NodeId

@@ -11,7 +11,7 @@ import struct
 import pytest
 
 from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.client.connection.connection import Connection, ConnectionClosedError
 from raftkafka.listeners.clients.exchange import PARTS_WAITING_MAX
 from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, Metadata, MetadataResponse

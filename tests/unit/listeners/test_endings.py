@@ -10,7 +10,7 @@ import struct
 import pytest
 
 from raftkafka.adapters.tls.listener import ListenerTls
-from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.listeners.clients import connection
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse

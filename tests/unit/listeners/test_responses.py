@@ -2,7 +2,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.listeners.clients.responses import ResponseQueue
 
 

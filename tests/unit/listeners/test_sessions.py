@@ -13,7 +13,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 
 from raftkafka.broker.access.logins import ClientLogins
 from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.requests.pending import adapted
+from raftkafka.broker.responses.pending import adapted
 from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.api.cluster import DescribeCluster

@@ -5,7 +5,7 @@ import struct
 
 import pytest
 
-from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.turns import OF_LOOPS, TURN_S, Turns
 from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.listeners.clients.outlet import WRITE_MAX_BYTES

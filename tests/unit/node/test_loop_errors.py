@@ -12,8 +12,8 @@ import threading
 import pytest
 import uvloop
 
-from raftkafka.broker import background
-from raftkafka.broker.task_kinds import TaskKind
+from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.node.loop_errors import LoopErrors
 from tests.support.certificates import certify
 

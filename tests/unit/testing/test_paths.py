@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 
 from raftkafka.broker.requests.dispatch import Dispatch
-from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.listeners.clients import produce_shortcut
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import Produce

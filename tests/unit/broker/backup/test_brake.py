@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.backup.cutting import BRAKE_S, Brake
+from raftkafka.broker.backup.leader.cut import BRAKE_S, Brake
 from raftkafka.model.fields import INT64_MAX
 
 PATIENCE_S = 100

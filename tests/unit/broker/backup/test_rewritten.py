@@ -2,8 +2,8 @@
 
 import pytest
 
-from raftkafka.broker.backup.merging import AGE_S, rewritten
-from raftkafka.broker.backup.saving import OWN_BYTES
+from raftkafka.broker.backup.controller.merge import AGE_S, rewritten
+from raftkafka.broker.backup.leader.upload import OWN_BYTES
 from raftkafka.model.api.backup_steps import CutLog
 from raftkafka.storage.backup.trail import Trail
 from tests.unit.storage.backup.trails import row

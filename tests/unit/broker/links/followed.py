@@ -9,8 +9,8 @@ from random import Random
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
-from raftkafka.broker.links.follower import Follower
-from raftkafka.broker.links.site import Site
+from raftkafka.broker.controller.context import ControllerContext
+from raftkafka.broker.links.controller.link_controller import Follower
 from raftkafka.client.connection.address import Address
 from raftkafka.client.source.cluster import OtherCluster
 from raftkafka.client.source.connection import Options
@@ -146,7 +146,7 @@ class Followed(Cluster):
         for node_id in (1, 2, 3):
             self.start(node_id)
         random = Random(1)
-        self.site = Site(
+        self.site = ControllerContext(
             store=self,
             live=SimpleNamespace(file=Settings(), log=LogSettings()),
             peers=SimpleNamespace(request=self._report),

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.links import right_words
+from raftkafka.broker.links.controller.metadata import right_words
 from raftkafka.metadata import snapshot
 from raftkafka.metadata.apply import apply_all
 from raftkafka.metadata.commands import (

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.links.copy import Copy
-from raftkafka.broker.links.gaps import first_offsets
-from raftkafka.broker.links.log_ends import log_ends
+from raftkafka.broker.links.leader.copy import Copy
+from raftkafka.broker.links.leader.gaps import first_offsets
+from raftkafka.broker.links.leader.log_ends import log_ends
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.source import Received

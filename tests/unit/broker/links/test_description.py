@@ -6,9 +6,9 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.links.description import STANDSTILL_S, UNLISTED, described
-from raftkafka.broker.links.survey import promotion, topics
-from raftkafka.broker.links.survey.findings import Findings
+from raftkafka.broker.links.controller.status.description import STANDSTILL_S, UNLISTED, described
+from raftkafka.broker.links.controller.survey import promotion, topics
+from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.client.source import brokers
 from raftkafka.model.api.links import DescribeLinks, LinkState
 from raftkafka.model.errors import ErrorCode

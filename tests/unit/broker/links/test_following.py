@@ -6,8 +6,8 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.links.follower import PROBLEMS_MAX, STUCK_S
-from raftkafka.broker.links.topic_configs import KEEPS_ALL
+from raftkafka.broker.links.controller.link_controller import PROBLEMS_MAX, STUCK_S
+from raftkafka.broker.links.controller.metadata.topic_configs import KEEPS_ALL
 from raftkafka.client.source import brokers
 from raftkafka.model.api.links import LinkState
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -5,10 +5,16 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from raftkafka.broker.links.groups import Groups
-from raftkafka.broker.links.offset_sending import REQUEST_BYTES
+from raftkafka.broker.links.controller.metadata.groups import Groups
+from raftkafka.broker.links.controller.metadata.offset_sending import REQUEST_BYTES
+from raftkafka.broker.links.controller.metadata.setbacks import (
+    CAUSES_SHOWN,
+    PATIENCE_S,
+    REFUSED_S,
+    offsets_stay,
+    sentences,
+)
 from raftkafka.broker.links.selection import Selection
-from raftkafka.broker.links.setbacks import CAUSES_SHOWN, PATIENCE_S, REFUSED_S, offsets_stay, sentences
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.api.mirrors import CopyOffsetsResponse
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.links.obstacles import NAMED_MAX, Obstacle, explained, obstacles_of
+from raftkafka.broker.links.controller.promotion.obstacles import NAMED_MAX, Obstacle, explained, obstacles_of
 from raftkafka.metadata.image import PartitionState, Topic
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.api.links import MirrorState

@@ -9,9 +9,9 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.broker.links.completeness import Completeness
-from raftkafka.broker.links.copy import Copy
-from raftkafka.broker.links.log_ends import log_ends
-from raftkafka.broker.links.quiet_copies import QuietCopies
+from raftkafka.broker.links.leader.copy import Copy
+from raftkafka.broker.links.leader.log_ends import log_ends
+from raftkafka.broker.links.leader.quiet_copies import QuietCopies
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.broker.configs.view import ConfigView
-from raftkafka.broker.links.survey import limits, promotion
-from raftkafka.broker.links.survey.findings import SENTENCES_MAX, Findings
+from raftkafka.broker.links.controller.survey import limits, promotion
+from raftkafka.broker.links.controller.survey.findings import SENTENCES_MAX, Findings
 from raftkafka.metadata.image import Image, PartitionState, Topic
 from raftkafka.metadata.links import Link, Mirror
 from raftkafka.model.api.links import LinkSettings, MirrorState

@@ -11,9 +11,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.replication import answers, followed
 from raftkafka.broker.replication import leader_connection as link
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.model.api.fetch import EpochEndOffset, Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import CorruptionError, DiskFullError, ErrorCode, StorageError, SyncFailedError
 from raftkafka.model.ids import NodeId

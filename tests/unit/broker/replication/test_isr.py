@@ -7,8 +7,8 @@ import asyncio
 import pytest
 
 from raftkafka.broker.handlers.delete_records import delete_records_before
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.replication.isr import IsrProposer
-from raftkafka.broker.task_kinds import TaskKind
 from raftkafka.metadata.decide import partitions
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId

@@ -6,7 +6,7 @@ import pytest
 
 from raftkafka.broker.requests.client_quotas import CLIENTS_MAX, THROTTLE_MAX_S, ByteRate, ClientQuotas, with_throttle
 from raftkafka.broker.requests.dispatch import Dispatch
-from raftkafka.broker.requests.pending import Pending
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.metadata.commands import AlterClientQuotas
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse

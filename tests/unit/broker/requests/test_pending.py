@@ -3,7 +3,7 @@ import asyncio
 import pytest
 
 from raftkafka.broker.requests.dispatch import routing_table
-from raftkafka.broker.requests.pending import Pending, mapped
+from raftkafka.broker.responses.pending import Pending, mapped
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.topics import CreateTopics
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -8,8 +8,8 @@ import pytest
 from opentelemetry.sdk.trace.sampling import ALWAYS_OFF
 from opentelemetry.trace import SpanKind, StatusCode
 
-from raftkafka.broker.requests.pending import adapted
 from raftkafka.broker.requests.tracing import TracedControllerQueue, TracedDispatch
+from raftkafka.broker.responses.pending import adapted
 from raftkafka.metadata.decide import Decision
 from raftkafka.model.api.cluster import DescribeCluster
 from raftkafka.model.api.fetch import Fetch, FetchPartition

@@ -189,7 +189,7 @@ async def test_a_harmed_object_gives_an_error_with_its_name(harm):
 
 @pytest.mark.core
 async def test_a_failed_put_leaves_no_manifest_and_the_next_upload_has_everything(monkeypatch):
-    monkeypatch.setattr("raftkafka.broker.tiering.objects.PUT_PAUSES_S", ())
+    monkeypatch.setattr("raftkafka.broker.object_store.objects.PUT_PAUSES_S", ())
     async with uploaded() as tier:
         tier.append(1)
         tier.roll()

@@ -6,8 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.tiering import cache, reader
-from raftkafka.broker.tiering.objects import Objects
+from raftkafka.broker.object_store import cache
+from raftkafka.broker.object_store.objects import Objects
+from raftkafka.broker.tiering import reader
 from raftkafka.model.settings.values import LogSettings
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import stamp

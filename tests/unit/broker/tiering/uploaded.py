@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 from random import Random
 
-from raftkafka.broker.tiering.objects import Objects
+from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.tiering.problems import Problems
 from raftkafka.broker.tiering.remote import Remote
 from raftkafka.broker.tiering.upload import Upload

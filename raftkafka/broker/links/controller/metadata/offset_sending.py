@@ -1,0 +1,108 @@
+"""Sends copied offsets to the coordinators of their groups here, in requests of bounded size. Layer 3."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from raftkafka.broker.controller.context import ControllerContext
+from raftkafka.broker.groups.offset_parts import bytes_of, split
+from raftkafka.broker.turns import in_slices
+from raftkafka.group.partition_of import partition_of
+from raftkafka.metadata.image import Image
+from raftkafka.model.api.mirrors import CopiedGroup, CopyOffsets, CopyOffsetsResponse
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NodeId
+from raftkafka.model.slices import sliced
+from raftkafka.model.topics import OFFSETS_TOPIC
+from raftkafka.ports.peer import PeerUnavailableError
+
+PURPOSE: Final = "copied offsets"
+COPY_TIMEOUT_S: Final = 10.0
+REQUEST_BYTES: Final = 256 << 10
+"""As `bytes_of` counts them, so a request also has less than 700 offsets. It is encoded in one turn of the loop."""
+
+_REASONS: Final = {
+    ErrorCode.NON_EMPTY_GROUP: "it has members here, or has read further here",
+    ErrorCode.GROUP_ID_NOT_FOUND: "a group of another kind has its name here",
+    ErrorCode.INVALID_COMMIT_OFFSET_SIZE: f"one offset with its metadata exceeds max.message.bytes of {OFFSETS_TOPIC}",
+}
+
+Outcomes = dict[str, ApiError | None]
+"""None for a group whose offsets are all stored."""
+_Requests = list[list[CopiedGroup]]
+
+
+def may_pass(error: ApiError) -> bool:
+    return error.code.retriable or error.code is ErrorCode.UNKNOWN_SERVER_ERROR
+
+
+async def send(site: ControllerContext, groups: Sequence[CopiedGroup]) -> Outcomes:
+    if groups and OFFSETS_TOPIC not in site.store.image.topic_ids:
+        await site.create_offsets_topic()
+    outcomes: Outcomes = dict.fromkeys([each.group_id for each in groups])
+
+    def fail(group: str, error: ApiError) -> None:
+        """A promotion must wait if any part may still be stored."""
+        if (before := outcomes[group]) is None or before.code is ErrorCode.NON_EMPTY_GROUP or may_pass(error):
+            outcomes[group] = error
+
+    async def send_to(node_id: NodeId | None, requests: _Requests) -> None:
+        absence = None if node_id is not None else _unavailable(f"its partition of {OFFSETS_TOPIC} here has no leader")
+        for parts in requests:
+            errors: Sequence[ApiError | None] = [absence] * len(parts)
+            if node_id is not None and absence is None:
+                try:
+                    errors = await _ask(site, node_id, parts)
+                except PeerUnavailableError as error:
+                    absence = _unavailable(f"its coordinator here does not answer: {error}")
+                    errors = [absence] * len(parts)
+            for part, failure in zip(parts, errors, strict=True):
+                if failure is not None:
+                    fail(part.group_id, failure)
+
+    bytes_max = min(REQUEST_BYTES, site.live.file.network.request_max_bytes // 2)
+    by_node = await in_slices(_by_coordinator, site.store.image, groups, bytes_max)
+    await asyncio.gather(*[send_to(*each) for each in by_node.items()])
+    return outcomes
+
+
+async def _ask(site: ControllerContext, node_id: NodeId, parts: list[CopiedGroup]) -> list[ApiError | None]:
+    """Raises PeerUnavailableError."""
+    request = CopyOffsets(broker_id=site.live.file.node_id, groups=tuple(parts))
+    try:
+        response = await site.peers.request(node_id, request, timeout_s=COPY_TIMEOUT_S, purpose=PURPOSE)
+    except ApiError as error:
+        return [_unavailable(f"its coordinator here, node {node_id}, refuses the request: {error}")] * len(parts)
+    assert isinstance(response, CopyOffsetsResponse)
+    errors = {
+        code: ApiError(code, _REASONS.get(code, f"its coordinator here, node {node_id}, answers {code.name}"))
+        for code in filter(None, set(response.error_codes))
+    }
+    return [errors.get(each) for each in response.error_codes]
+
+
+def _unavailable(reason: str) -> ApiError:
+    return ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, reason)
+
+
+def _by_coordinator(image: Image, groups: Sequence[CopiedGroup], bytes_max: int) -> dict[NodeId | None, _Requests]:
+    """None stands for the groups without a coordinator."""
+    offsets_topic = image.topic_by_name(OFFSETS_TOPIC)
+    leaders = [] if offsets_topic is None else [each.leader for each in offsets_topic.partitions]
+    by_node: dict[NodeId | None, _Requests] = {}
+    left: dict[NodeId | None, int] = {}
+    for group in sliced(groups):
+        leader = leaders[partition_of(group.group_id, len(leaders))] if leaders else None
+        node_id = leader if leader in image.brokers else None
+        for part in split(group.group_id, [(t, list(t.partitions)) for t in group.topics], bytes_max=bytes_max):
+            size = sum([bytes_of(group.group_id, rows) for _, rows in part])
+            if size > left.get(node_id, 0):
+                by_node.setdefault(node_id, []).append([])
+                left[node_id] = bytes_max
+            left[node_id] -= size
+            topics = [replace(topic, partitions=tuple(rows)) for topic, rows in part]
+            by_node[node_id][-1].append(replace(group, topics=tuple(topics)))
+    return by_node

@@ -1,0 +1,41 @@
+"""Decides whether a mirror is tiered, and with which configs. Layer 3.
+
+Invariant: a link never switches tiering off. The store here may have the only copy of records that the source still has.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from raftkafka.broker.controller.context import ControllerContext
+from raftkafka.metadata.applying.tiers import is_tiered
+from raftkafka.metadata.decide.tiered_configs import why_not_tiered
+from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, spelled, why_invalid, why_not_yet
+from raftkafka.model.features import TIERING
+from raftkafka.ports.source import SourceConfig
+
+DEFAULTS: Final = {name: str(each.default) for name, each in TOPIC_CONFIGS.items() if each.since_level == TIERING}
+
+
+def tiering_of(
+    site: ControllerContext,
+    name: str,
+    theirs: Mapping[str, SourceConfig],
+    held: Mapping[str, str],
+    others: dict[str, str],
+) -> tuple[dict[str, str], str | None]:
+    """The configs of tiering that go with `others`, and a remark if the mirror cannot be tiered with these."""
+    told = {key: each for key, each in theirs.items() if key in DEFAULTS and why_invalid(key, each.value) is None}
+    wanted = spelled({key: it.value for key, it in told.items() if it.is_own or it.value != DEFAULTS[key]}, TIERING)
+    if not is_tiered(wanted):
+        wanted = {key: value for key, value in held.items() if key in DEFAULTS and is_tiered(held)}
+    # Our brokers' defaults, or the retention that `others` have, may conflict with the wanted values.
+    image, plain = site.store.image, DEFAULTS | {"remote.storage.enable": "true"}
+    for configs in (wanted, plain | wanted, plain):
+        why = why_not_yet(configs, image.feature_level) or why_not_tiered(image, site.live.file, name, others | configs)
+        if why is None:
+            return configs, None
+    if is_tiered(held):
+        return plain, f"it stays tiered here, and keeps all records after a promotion: {why}"
+    return {}, f"has tiered storage, but its whole history is copied to the disks here, and stays there: {why}"

@@ -1,0 +1,205 @@
+"""Follows the configs of a source's topics, as far as it tells them. Layer 3.
+
+Invariant: what the source does not tell changes no config here, and never makes a new mirror delete records.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Final, NamedTuple
+
+from raftkafka.broker.controller.context import ControllerContext
+from raftkafka.broker.links.controller.metadata import tiering
+from raftkafka.broker.links.controller.metadata.configs import mirrored_configs
+from raftkafka.broker.links.controller.metadata.lacking import is_lacking
+from raftkafka.broker.links.controller.status.progress import Progress, places_of
+from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.commands import AlterTopicConfigs
+from raftkafka.metadata.decide import links as decide
+from raftkafka.metadata.image import Image, Topic
+from raftkafka.metadata.links import follows
+from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, spelled, why_invalid, why_not_yet
+from raftkafka.model.api.configs import ResourceType
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import LINKS, TIERING
+from raftkafka.model.ids import NO_TOPIC_ID
+from raftkafka.model.settings.values import LogSettings
+from raftkafka.model.slices import sliced
+from raftkafka.ports.source import SourceCluster, SourceConfig
+
+TOPICS_PER_DECISION: Final = 100
+
+KEEPS_ALL: Final = {"cleanup.policy": "delete", "retention.bytes": "-1", "retention.ms": "-1"}
+"""These stand in for values of the source that are unknown. Our defaults could delete records after a promotion."""
+
+_FOR_WRITERS: Final = ("max.message.bytes", "min.insync.replicas")
+_NEWER: Final = [name for name, each in TOPIC_CONFIGS.items() if LINKS < each.since_level != TIERING]
+"""`mirrored_configs` leaves these out, because a cluster with links may be too old for them."""
+_WORD: Final = re.compile(r"\w+(?:\.\w+)+")
+
+Told = Mapping[str, SourceConfig] | ApiError
+"""What the source says about one topic."""
+
+
+class Translation(NamedTuple):
+    """The configs for a mirror. `problems` are values that cannot be set here, and `notes` the harmless omissions."""
+
+    configs: dict[str, str]
+    problems: list[str]
+    notes: list[str]
+
+
+def translated(told: Told, settings: LogSettings, held: Mapping[str, str], *, level: int, is_new: bool) -> Translation:
+    """`held` are the configs of the topic here, and `is_new` is true if it becomes a mirror. `level` is our feature level.
+
+    Raises:
+        ApiError: `told` is a failure that waiting or a right can mend.
+    """
+    if isinstance(told, ApiError) and not is_lacking(told):
+        raise told
+    theirs = {} if isinstance(told, ApiError) else told
+    configs, refusals = mirrored_configs(theirs, settings) if theirs else ({}, [])
+    for name in _NEWER:
+        if name in theirs and theirs[name].is_own and why_invalid(name, theirs[name].value) is None:
+            configs |= spelled({name: theirs[name].value}, level)
+            refusals += filter(None, [why_not_yet({name: theirs[name].value}, level)])
+    untold = [each for each in KEEPS_ALL if each not in theirs]
+    result = Translation({}, [], [])
+    refused: set[str] = set()
+    for refusal in refusals:
+        # Only a config that has an effect here can make the copy behave differently.
+        names = TOPIC_CONFIGS.keys() & set(_WORD.findall(refusal))
+        (result.problems if names else result.notes).append(f"a config of the source is left out: {refusal}")
+        refused |= names
+    result.configs.update({name: value for name, value in KEEPS_ALL.items() if name in refused})
+    if is_new:
+        result.configs.update({name: KEEPS_ALL[name] for name in untold})
+    if untold or not is_new:
+        result.configs.update({name: value for name, value in held.items() if follows(name) and name not in theirs})
+    result.configs.update(configs)
+    if untold:
+        result.notes.append(_untold(told, untold, result.configs))
+    elif untold := [each for each in _FOR_WRITERS if each not in theirs]:
+        result.notes.append(f"the source does not tell {' and '.join(untold)}, so the values here may differ")
+    return result
+
+
+def _untold(told: Told, names: Collection[str], configs: Mapping[str, str]) -> str:
+    if isinstance(told, ApiError):
+        what = f"the source does not tell the configs ({told.code.name})"
+    else:
+        what = f"the source does not tell {', '.join(names)}" if told else "the source hides the configs"
+    if all(configs.get(each) == KEEPS_ALL[each] for each in names):
+        values = ", ".join([f"{each}={KEEPS_ALL[each]}" for each in names])
+        return (
+            f"{what}, so {values} stand{'s' * (len(names) == 1)} in, to lose no record; after the promotion, set the "
+            f"source's values, also of {' and '.join(_FOR_WRITERS)} (rk config set)"
+        )
+    return f"{what}, so those here may be outdated; compare them with the source's"
+
+
+async def doubted(progress: Progress, topics: Sequence[Topic]) -> dict[str, ApiError]:
+    """The topics that the source may have created again. Without an id, only their leaders here can tell."""
+    without_id = [each for each in topics if each.mirror and each.mirror.source_topic_id == NO_TOPIC_ID]
+    led = await progress.ask_leaders(without_id) if without_id else {}
+    places = await in_slices(places_of, without_id)
+    return {
+        name: ApiError(ErrorCode.LEADER_NOT_AVAILABLE, f"topic {name!r} is being compared with the source's")
+        for (name, _), key in places.items()
+        if key not in led or not led[key].is_verified
+    }
+
+
+class TopicConfigs:
+    """By topic, `problems` say why its configs differ from the source's, and `remarks` what is left out harmlessly."""
+
+    def __init__(self, site: ControllerContext, remote: Remote, progress: Progress) -> None:
+        self.problems: dict[str, str] = {}
+        self.remarks: dict[str, list[str]] = {}
+        self._site = site
+        self._remote = remote
+        self._progress = progress
+        self._waiting: set[str] = set()
+        """The topics whose configs were held up in the last round. Only a second round makes that a problem."""
+
+    async def read(self, names: Sequence[str]) -> Mapping[str, Told]:
+        """Raises ApiError, unless the source does not offer the request."""
+        source = await self._remote.open()
+        try:
+            return await source.configs(ResourceType.TOPIC, names)
+        except ApiError as error:
+            if not is_lacking(error):
+                raise
+            return dict.fromkeys(names, error)
+
+    def for_new(self, name: str, told: Told, held: Mapping[str, str]) -> dict[str, str]:
+        """The configs of a topic that becomes a mirror. Raises ApiError."""
+        return self._noted(name, self._translated(name, told, held, is_new=True))
+
+    def _translated(self, name: str, told: Told, held: Mapping[str, str], *, is_new: bool) -> Translation:
+        site, others = self._site, {key: value for key, value in held.items() if key not in tiering.DEFAULTS}
+        result = translated(told, site.live.log, others, level=site.store.image.feature_level, is_new=is_new)
+        added, why = tiering.tiering_of(site, name, {} if isinstance(told, ApiError) else told, held, result.configs)
+        result.configs.update(added | KEEPS_ALL if why and added else added)
+        if why:
+            (result.problems if added else result.notes).append(why)
+        return result
+
+    def _noted(self, name: str, translation: Translation) -> dict[str, str]:
+        self.forget([name])
+        if translation.problems:
+            self.problems[name] = "; ".join(translation.problems)
+        if translation.notes:
+            self.remarks[name] = translation.notes
+        return translation.configs
+
+    def forget(self, names: Collection[str]) -> None:
+        for name in names:
+            self.problems.pop(name, None)
+            self.remarks.pop(name, None)
+
+    async def follow(self, topics: Sequence[Topic]) -> dict[str, ApiError]:
+        """Return why the configs of some topics may be outdated, unless a remark says so. Raises ApiError."""
+        unread: dict[str, ApiError] = {}
+        for at in range(0, len(topics), TOPICS_PER_DECISION):
+            some = topics[at : at + TOPICS_PER_DECISION]
+            names = [each.name for each in some]
+            told = await self.read(names)
+            # Afterwards, so that the configs of a topic that was created again do not pass for those of the old one.
+            cluster = await self._remote.metadata(names)
+            commands = await in_slices(list, self._reconfigured(some, cluster, told, unread, self._site.store.image))
+            ids = {each.topic_id for each in commands}
+            changed = [each for each in some if each.topic_id in ids]
+            waiting = await doubted(self._progress, changed)
+            unread |= waiting
+            self.problems |= {
+                name: f"its configs do not follow: {waiting[name].message}" for name in waiting.keys() & self._waiting
+            }
+            self._waiting = self._waiting.difference(names) | waiting.keys()
+            if changed := [each for each in changed if each.name not in waiting]:
+                await self._site.commit(partial(self._reconfigured, changed, cluster, told, unread))
+        return unread
+
+    def _reconfigured(
+        self,
+        topics: Sequence[Topic],
+        cluster: SourceCluster,
+        told: Mapping[str, Told],
+        unread: dict[str, ApiError],
+        image: Image,
+    ) -> Iterator[AlterTopicConfigs]:
+        for topic in sliced(topics):
+            name, ours, theirs = topic.name, image.topics.get(topic.topic_id), cluster.topics[topic.name]
+            try:
+                translation = self._translated(name, told[name], (ours or topic).configs, is_new=False)
+            except ApiError as error:
+                unread[name], self.problems[name] = error, str(error)
+                continue
+            if ours is not None and ours.mirror == topic.mirror and decide.is_of(ours, theirs.topic_id):
+                yield from decide.reconfigure(ours, self._noted(name, translation))
+            else:
+                text = f"topic {name!r} has changed while its configs were read"
+                unread[name] = ApiError(ErrorCode.LEADER_NOT_AVAILABLE, text)

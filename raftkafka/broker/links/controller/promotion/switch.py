@@ -1,0 +1,98 @@
+"""A promotion whose source answers.
+
+Layer 3. Invariants (L3, L4): each log then has all records of the source, and each group the source's last offsets.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from raftkafka.broker.links.controller.metadata.offset_sending import may_pass
+from raftkafka.broker.links.controller.metadata.setbacks import NAME_CHARS, offsets_stay
+from raftkafka.broker.links.controller.promotion import verification
+from raftkafka.broker.links.controller.promotion.promotion import Promotion, until
+from raftkafka.broker.links.controller.promotion.verification import not_yet, together
+from raftkafka.broker.links.controller.status.progress import Led
+from raftkafka.metadata.decide import promotions
+from raftkafka.metadata.image import Topic
+from raftkafka.model.api.links import MirrorState
+from raftkafka.model.errors import ApiError
+from raftkafka.ports.source import AT_THE_END, SourceCluster
+
+SOURCE_S: Final = 6.0
+"""The first answer of the source. A silent one must not keep a promotion by force waiting."""
+
+
+class Switch(Promotion):
+    async def _attempt(self) -> None:
+        follower, self._notes = self._follower, []
+        if (topics := await self._left()) is None:
+            return
+        verification.check_promotable(follower.link, topics)
+        try:
+            async with until(self._now() + SOURCE_S, "the source does not answer"):
+                cluster = await follower.remote.metadata([each.name for each in topics])
+        except ApiError as error:
+            raise not_yet(f"{error.message}; if the source is lost, promote by force") from error
+        copying = await verification.check_quiet(follower, cluster, topics, self._request.quiet_ms)
+        with follower.resting():
+            await self._switch(topics, copying)
+
+    async def _switch(self, topics: Sequence[Topic], copying: Led) -> None:
+        follower, names = self._follower, [each.name for each in topics]
+        self._notes += await follower.finish(topics, only=self._request.topics)
+        if follower.groups.of_configs.waits:
+            raise not_yet(follower.groups.of_configs.waits[0])
+        self._notes += follower.groups.of_configs.notes
+        if {each.topic_id for each in await self._left() or ()} != {each.topic_id for each in topics}:
+            raise not_yet("new topics of the source are being copied")
+        sealed = await self._move(topics, MirrorState.PROMOTING)
+        try:
+            _, cluster = await together(
+                self._retried(partial(self._settle, sealed)), follower.remote.agreed_metadata(names)
+            )
+            await together(
+                verification.check_checksums(follower, cluster, sealed, self._led, copying=copying),
+                self._retried(partial(self._copy_last_offsets, cluster, sealed)),
+            )
+            await verification.check_same_ends(
+                follower, await follower.remote.agreed_metadata(names), sealed, self._led
+            )
+            await self._open(sealed)
+        except ApiError:
+            with suppress(ApiError):  # otherwise the follower does it
+                await follower.site.commit(partial(promotions.unseal, sealed))
+            raise
+
+    async def _copy_last_offsets(self, cluster: SourceCluster, sealed: Sequence[Topic]) -> None:
+        groups = self._follower.groups
+        reading = await verification.read_groups(self._follower, cluster)
+        outcomes = await groups.copy(reading, sealed, self._led, is_final=True)
+        for name, error in outcomes.items():
+            if error is not None and may_pass(error):
+                raise not_yet(f"{offsets_stay([name])}: {error.message}")
+        self._group_count = sum(each is None for each in outcomes.values())
+        # These come first, because a report cuts off a long list of notes.
+        self._notes[:0] = [*reading.verdict.notes, *reading.verdict.losses, *groups.hidden_notes]
+        self._notes += [
+            f"group {name[:NAME_CHARS]!r} does not get all offsets of the source: {error.message}"
+            for name, error in outcomes.items()
+            if error is not None
+        ]
+        self._notes += [
+            f"group {name[:NAME_CHARS]!r} still has members at the source; what they commit from now on is not copied"
+            for name in outcomes
+            if reading.groups[name].has_members
+        ]
+        names = {each.name for each in sealed}
+        self._notes += [
+            f"share group {name[:NAME_CHARS]!r} had a lag, so it may get finished records again"
+            for name in outcomes
+            if reading.groups[name].kind == "share"
+            and any(
+                topic in names and offset != AT_THE_END for (topic, _), (offset, _) in reading.offsets[name].items()
+            )
+        ]

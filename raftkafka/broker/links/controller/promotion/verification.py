@@ -1,0 +1,245 @@
+"""The conditions of a promotion. Layer 3. Each check raises ApiError, with a retriable code if waiting can help."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Final, TypeVar
+
+from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.metadata.group_reading import Reading, has_all_coordinators
+from raftkafka.broker.links.controller.metadata.stops import why_not_continued
+from raftkafka.broker.links.controller.status.progress import Key, Led, places_of
+from raftkafka.broker.links.leader.copy import diverged
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.decide.links import is_copying
+from raftkafka.metadata.image import Topic
+from raftkafka.metadata.links import Link
+from raftkafka.model.api.links import LinkState, MirrorState
+from raftkafka.model.api.offsets import EARLIEST, LATEST
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.slices import sliced
+from raftkafka.model.topics import OFFSETS_TOPIC
+from raftkafka.ports.source import FirstBatch, Place, SourceCluster
+from raftkafka.record.copying import is_same_batch, is_stand_in
+from raftkafka.record.header import BatchHeader, read_header
+from raftkafka.storage.config import log_config
+
+REREAD_BYTES: Final = 2 << 20
+REREAD_S: Final = 1.0
+
+_Batches = dict[Place, BatchHeader]
+_First = TypeVar("_First")
+_Second = TypeVar("_Second")
+
+
+def not_yet(reason: str) -> ApiError:
+    return ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, reason)
+
+
+async def together(first: Awaitable[_First], second: Awaitable[_Second]) -> tuple[_First, _Second]:
+    """Run two independent steps at once. Both end before an error is raised, and that of `first` has priority."""
+    one, other = await asyncio.gather(first, second, return_exceptions=True)
+    if isinstance(one, BaseException):
+        raise one
+    if isinstance(other, BaseException):
+        raise other
+    return one, other
+
+
+def check_promotable(link: Link, topics: Sequence[Topic]) -> None:
+    if link.state is LinkState.PAUSED:
+        raise ApiError(ErrorCode.POLICY_VIOLATION, f"link {link.name!r} is paused; resume it, or promote by force")
+    for topic in topics:
+        if topic.mirror is not None and topic.mirror.state is MirrorState.STOPPED:
+            raise _stopped(topic, topic.mirror.reason)
+        if topic.mirror is not None and topic.mirror.state is MirrorState.FORCING:
+            text = f"a promotion by force of topic {topic.name!r} has begun; repeat that"
+            raise ApiError(ErrorCode.POLICY_VIOLATION, text)
+
+
+def _stopped(topic: Topic, reason: str) -> ApiError:
+    text = f"topic {topic.name!r} is stopped, because {reason}; promote it by force, or delete it here"
+    return ApiError(ErrorCode.POLICY_VIOLATION, text)
+
+
+async def check_quiet(follower: Follower, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int) -> Led:
+    """The source's logs and offsets rest, no transaction is open there, and the copies have caught up. Returns the
+    leaders' reports.
+    """
+    rested_since = asyncio.get_running_loop().time() - quiet_ms / 1000
+    # Groups are read even while the logs still move, so that both rests run at the same time.
+    led, reading = await together(_check_logs(follower, cluster, topics, quiet_ms), follower.groups.read(cluster))
+    if reading.verdict.waits:
+        raise not_yet(reading.verdict.waits[0])
+    for topic in topics:
+        if quiet_ms and reading.offsets and follower.groups.moved_at.get(topic.name, rested_since) > rested_since:
+            raise not_yet(f"groups at the source still commit offsets of topic {topic.name!r}")
+    return led
+
+
+async def _check_logs(follower: Follower, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int) -> Led:
+    progress, source = follower.progress, follower.remote.source
+    places = await in_slices(places_of, topics)
+    ends = await _source_ends(follower, cluster, topics, places)
+    rested_since = asyncio.get_running_loop().time() - quiet_ms / 1000
+    if quiet_ms and any(progress.source_ends[key].since > rested_since for key in ends):
+        busy = max(places, key=lambda each: progress.source_ends[places[each]].since)
+        raise not_yet(f"the source still takes writes to topic {busy[0]!r}")
+    stable, starts, led = await asyncio.gather(
+        source.offsets(cluster, places, LATEST, read_committed=True),
+        source.offsets(cluster, places, EARLIEST),
+        progress.ask_leaders(topics),
+    )
+
+    def compare() -> None:
+        copying = {each.topic_id for each in sliced(topics) if is_copying(each)}
+        for place, key in sliced(places.items()):
+            if _number(stable[place]) < ends[key]:
+                raise not_yet(f"the source has an open transaction in {_name(place)}")
+            if (row := led.get(key)) is None:
+                raise not_yet(f"the leader of {_name(place)} here does not answer")
+            why = f": {row.divergence or row.problem}" if row.divergence or row.problem else ""
+            if row.high_watermark != ends[key] or row.log_start_offset < _number(starts[place]):
+                part = "end" if row.high_watermark != ends[key] else "start"
+                why = why or f" with the {part} of partition {place[1]}"
+                raise not_yet(f"the copy of topic {place[0]!r} has not caught up{why}")
+            # Sealing would end the leader's comparison. Under a quota, it may take longer than an attempt.
+            if not row.is_verified and key[0] in copying:
+                raise not_yet(f"the last batch of {_name(place)} is still being compared with the source's{why}")
+
+    await in_slices(compare)
+    return led
+
+
+def check_settled(sealed: Sequence[Topic], led: Led) -> None:
+    """The logs here have their final ends. May pause."""
+    for topic in sliced(sealed):
+        assert topic.mirror is not None
+        for state in topic.partitions:
+            row, name = led.get((topic.topic_id, state.index)), _name((topic.name, state.index))
+            if row is None or row.final is None or row.mirror_epoch != topic.mirror.epoch:
+                raise not_yet(f"the leader of {name} here has not stopped copying")
+            if not row.final.is_settled:
+                raise not_yet(f"the replicas of {name} here are not in sync")
+            if row.final.open_transactions and topic.mirror.state is MirrorState.FORCING:
+                raise not_yet(f"the open transactions of {name} are being aborted")
+
+
+async def check_checksums(
+    follower: Follower, cluster: SourceCluster, sealed: Sequence[Topic], led: Led, *, copying: Led
+) -> None:
+    """The source has the last batch of each log. Those before it were verified one by one as they were copied.
+
+    `copying` are the leaders' reports from before the seal. If one has compared this very batch with the source's, the
+    batch is read again only within REREAD_BYTES and REREAD_S, because the writers are waiting and the source may have a
+    quota.
+    """
+    topics = {each.name: each for each in sealed}
+    unknown, known = await in_slices(_last_batches, sealed, led, copying)
+    lasts = unknown | known
+
+    async def read(some: _Batches) -> dict[Place, FirstBatch | ApiError | None]:
+        wanted = {place: (each.last_offset, each.batch_size) for place, each in some.items()}
+        return await follower.remote.source.first_batches(cluster, wanted)
+
+    found = await read(unknown)
+    with suppress(TimeoutError):
+        async with asyncio.timeout(REREAD_S):
+            found |= await read(known)
+
+    def difference() -> tuple[Topic, str] | None:
+        for place, first in sliced(found.items()):
+            if isinstance(first, ApiError):
+                raise not_yet(str(first))
+            ours, topic = lasts[place], topics[place[0]]
+            theirs = None if first is None else read_header(first.header)
+            if theirs is not None and theirs.base_offset <= ours.last_offset and theirs.crc != ours.crc:
+                compacts = log_config(follower.site.live.log, topic.configs).compacts
+                if not is_same_batch(ours, theirs, compacts=compacts):
+                    return topic, diverged(place, theirs.base_offset)
+        return None
+
+    if (stop := await in_slices(difference)) is not None:
+        await follower.stops.stop([stop])
+        raise _stopped(*stop)
+
+
+def _last_batches(sealed: Sequence[Topic], led: Led, copying: Led) -> tuple[_Batches, _Batches]:
+    """Those that no leader has compared, and some of the others."""
+    unknown, known, left_bytes = {}, {}, REREAD_BYTES
+    for place, key in sliced(places_of(sealed).items()):
+        final = led[key].final
+        if final is not None and final.last_batch and not is_stand_in(last := read_header(final.last_batch)):
+            before = copying.get(key)
+            is_known = before is not None and before.is_verified and before.high_watermark == led[key].high_watermark
+            if not is_known:
+                unknown[place] = last
+            elif last.batch_size <= left_bytes:
+                known[place] = last
+                left_bytes -= last.batch_size
+    return unknown, known
+
+
+async def check_same_ends(follower: Follower, cluster: SourceCluster, sealed: Sequence[Topic], led: Led) -> None:
+    places = await in_slices(places_of, sealed)
+    ends = await _source_ends(follower, cluster, sealed, places)
+    for place, key in places.items():
+        if ends[key] != led[key].high_watermark:
+            raise not_yet(f"the source still takes writes to topic {place[0]!r}")
+    for place, key in places.items():
+        if (final := led[key].final) is not None and final.open_transactions:
+            stable = await follower.remote.source.offsets(cluster, [place], LATEST, read_committed=True)
+            if _number(stable[place]) < ends[key]:
+                raise not_yet(f"the source has an open transaction in {_name(place)}")
+            text = f"{_name(place)} has a transaction whose marker the source removed before it was copied"
+            raise ApiError(
+                ErrorCode.POLICY_VIOLATION, f"{text}; delete the topic here to copy it again, or promote by force"
+            )
+
+
+async def read_groups(follower: Follower, cluster: SourceCluster) -> Reading:
+    """The offsets of all groups that the link's user may read. Those in the topics of `cluster` are decided."""
+    if not follower.link.settings.groups:
+        return Reading({}, {}, {}, [])
+    # Kafka before 2.8 creates this topic if it is asked for by name.
+    wanted = [OFFSETS_TOPIC] if follower.topics.sees_offsets_topic else []
+    before = await follower.remote.metadata(wanted) if wanted else cluster
+    reading = await follower.groups.read(cluster, stable_in=cluster.topics)
+    if reading.verdict.waits:
+        raise not_yet(reading.verdict.waits[0])
+    if wanted:
+        is_led = has_all_coordinators(replace(before, brokers=cluster.brokers))
+        if not is_led or (await follower.remote.metadata(wanted)).topics != before.topics:
+            raise not_yet("a group coordinator of the source is not available")
+    return reading
+
+
+async def _source_ends(
+    follower: Follower, cluster: SourceCluster, topics: Sequence[Topic], places: Mapping[Place, Key]
+) -> dict[Key, int]:
+    for topic in topics:
+        if (why := why_not_continued(topic, cluster, {}, {})) is not None:
+            raise not_yet(f"topic {topic.name!r}: {why}")
+        if len(cluster.topics[topic.name].leaders) > len(topic.partitions):
+            raise not_yet(f"topic {topic.name!r} has more partitions at the source")
+    ends = await follower.progress.read_source_ends(cluster, topics)
+    for place, key in places.items():
+        if key not in ends:
+            follower.remote.prefer_another_broker()
+            raise not_yet(
+                str(follower.progress.failures.get(place, f"the source does not tell the end of {_name(place)}"))
+            )
+    return ends
+
+
+def _number(found: int | ApiError) -> int:
+    if isinstance(found, ApiError):
+        raise not_yet(str(found))
+    return found
+
+
+def _name(place: Place) -> str:
+    return f"{place[0]}-{place[1]}"

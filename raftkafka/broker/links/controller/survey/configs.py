@@ -1,0 +1,82 @@
+"""How a mirror would differ from its topic at the source, in its configs and its replicas. Layer 3."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import Final
+
+from raftkafka.broker.controller.context import ControllerContext
+from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.metadata.configs import mirrored_configs, number_of, untold_configs
+from raftkafka.broker.links.controller.metadata.lacking import is_lacking
+from raftkafka.broker.links.controller.metadata.tiering import tiering_of
+from raftkafka.broker.links.controller.survey.findings import Findings
+from raftkafka.broker.links.controller.survey.topics import OLD_FORMAT
+from raftkafka.metadata.decide.mirror_replicas import broker_count
+from raftkafka.model.api.configs import ResourceType
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.settings.values import NetworkSettings
+from raftkafka.model.slices import sliced
+from raftkafka.ports.source import SourceConfig, SourceTopic
+
+_BY_HAND: Final = "set them here after the promotion (rk config set)"
+
+_Configs = Mapping[str, SourceConfig]
+_ByTopic = Mapping[str, _Configs | ApiError]
+
+
+async def read(names: Collection[str], follower: Follower) -> _ByTopic:
+    """Raises ApiError."""
+    return await follower.remote.source.configs(ResourceType.TOPIC, sorted(names))
+
+
+def examine(
+    found: Findings, site: ControllerContext, topics: Sequence[SourceTopic], answer: _ByTopic | ApiError
+) -> set[str]:
+    """Returns the topics that are tiered here. May pause."""
+    brokers, tiered = broker_count(site.store.image), set[str]()
+    for topic in sliced(topics):
+        theirs = answer if isinstance(answer, ApiError) else answer[topic.name]
+        if isinstance(theirs, ApiError):
+            _unread(found, topic.name, theirs, is_of_all=theirs is answer)
+        elif _configs(found, site, topic.name, theirs):
+            tiered.add(topic.name)
+        if 0 < brokers < topic.replication_factor:
+            least = 0 if isinstance(theirs, ApiError) else number_of(theirs, "min.insync.replicas")
+            found.note("replicas", _fewer_replicas(brokers, topic.replication_factor, least), topic=topic.name)
+    return tiered
+
+
+def _unread(found: Findings, name: str, error: ApiError, *, is_of_all: bool) -> None:
+    if error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED or not (is_of_all or is_lacking(error)):
+        found.refused(name, error, "DescribeConfigs")
+    else:
+        text = f"the source does not tell its configs ({error.code.name}), so retention, compaction and the limits"
+        found.note("config", f"{text} of sizes and timestamps do not follow; {_BY_HAND}", topic=name)
+
+
+def _configs(found: Findings, site: ControllerContext, name: str, theirs: _Configs) -> bool:
+    others, refusals = mirrored_configs(theirs, site.live.log)
+    for refusal in refusals:
+        found.note("config", f"a config is left out: {refusal}", topic=name)
+    if untold := untold_configs(theirs):
+        text = f"some configs do not follow, because the source does not tell them: {', '.join(untold)}; {_BY_HAND}"
+        found.note("config", text, topic=name)
+    tiering, why = tiering_of(site, name, theirs, {}, others)
+    if why is not None:
+        found.note("config", why, topic=name)
+    most = site.live.file.network.request_max_bytes
+    # With Kafka's default or more here, a larger request needs a higher limit at the source too, which `limits` reports.
+    if most < min(number_of(theirs, "max.message.bytes"), NetworkSettings().request_max_bytes):
+        found.note("limits", f"its max.message.bytes exceeds socket.request.max.bytes={most} here", topic=name)
+    version = theirs.get("message.format.version")
+    if version is not None and version.value.startswith(("0.8", "0.9", "0.10")):
+        found.note("format", OLD_FORMAT, topic=name)
+    return bool(tiering)
+
+
+def _fewer_replicas(ours: int, theirs: int, least: int) -> str:
+    text = f"has {theirs} replicas at the source, and only {ours} here"
+    if least > ours:
+        return f"{text}, so acks=all waits for fewer than its min.insync.replicas={least}"
+    return f"{text}, so with min.insync.replicas={least} one failed node stops its writes" if least == ours else text

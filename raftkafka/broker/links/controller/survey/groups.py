@@ -1,0 +1,144 @@
+"""Whether the offsets and configs of the source's groups follow, and whether the groups can run here. Layer 3."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Mapping
+from typing import Final, NamedTuple
+
+from raftkafka.broker.controller.context import ControllerContext
+from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.metadata.groups import Reading
+from raftkafka.broker.links.controller.metadata.setbacks import may_be_lacking
+from raftkafka.broker.links.controller.survey.findings import Findings
+from raftkafka.metadata.decide import links as decide
+from raftkafka.metadata.decide.available_brokers import available_brokers
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.settings.values import GroupSettings
+from raftkafka.model.slices import sliced
+from raftkafka.model.topics import OFFSETS_TOPIC
+from raftkafka.ports.source import SourceConfig
+
+WITH_CONFIGS: Final = ("consumer", "share")
+
+
+class Timed(NamedTuple):
+    """The groups, how long it took to read them, and how long one request takes."""
+
+    reading: Reading
+    seconds: float
+    round_trip_s: float
+
+
+NO_GROUPS: Final = Timed(Reading({}, {}, {}, []), 0.0, 0.0)
+
+
+async def read(follower: Follower) -> Timed:
+    """Raises ApiError."""
+    if not follower.link.settings.groups:
+        return NO_GROUPS
+    now, remote = asyncio.get_running_loop().time, follower.remote
+    # A promotion has its connections already, so connecting does not count.
+    cluster = await remote.metadata([])
+    await asyncio.gather(*[remote.metadata([], node_id=each) for each in cluster.brokers])
+    asked_at = now()
+    await remote.metadata([])
+    began = now()
+    return Timed(await follower.groups.read(cluster), now() - began, began - asked_at)
+
+
+def with_configs(reading: Reading) -> list[str]:
+    return [name for name in reading.offsets if reading.groups[name].kind in WITH_CONFIGS]
+
+
+def count(reading: Reading, topics: Collection[str]) -> int:
+    """The groups with offsets in these topics. May pause."""
+    return sum(any(topic in topics for topic, _ in each) for each in sliced(reading.offsets.values()))
+
+
+def examine(found: Findings, follower: Follower, reading: Reading) -> None:
+    """May pause."""
+    site = follower.site
+    _unread(found, reading)
+    for name in follower.selection.named_groups:
+        if name not in reading.groups and "." not in name and not reading.gaps:
+            found.note("group", "does not exist at the source, or the link's user may not describe it", group=name)
+    settings = site.live.file.groups
+    for name, group in sliced(reading.groups.items()):
+        if (why := _why_not_served(group.kind, settings)) is not None:
+            found.note("group", why, group=name)
+    most = settings.offset_metadata_max_bytes
+    for name, offsets in sliced(reading.offsets.items()):
+        if reading.groups[name].kind == "share":
+            text = (
+                "only the start offsets of a share group move; unless its lag is 0, it may get finished records again"
+            )
+            found.note("group", text, group=name)
+        if any(len(metadata) > most for _, metadata in sliced(offsets.values())):
+            text = f"commits more metadata than offset.metadata.max.bytes={most} allows here, so its commits will fail"
+            found.note("limits", text, group=name)
+    if reading.offsets:
+        _offsets_topic(found, site)
+
+
+def _unread(found: Findings, reading: Reading) -> None:
+    for gap in reading.gaps:
+        if may_be_lacking(gap):
+            text = f"the source does not list its groups ({gap.code.name}), so only those that the patterns name in full follow"
+            found.note("group", text)
+        else:
+            waits = "" if gap.code is ErrorCode.GROUP_AUTHORIZATION_FAILED else ", and a promotion waits for it"
+            found.note("group", f"the list of groups may be incomplete{waits}: {gap}")
+    for name, refusal in sliced(reading.refusals.items()):
+        if refusal.code is ErrorCode.GROUP_AUTHORIZATION_FAILED:
+            found.note("rights", "the link's user lacks the right Describe, so no offsets follow", group=name)
+        elif may_be_lacking(refusal):
+            found.note(
+                "group", f"the source does not tell its offsets ({refusal.code.name}), so none follow", group=name
+            )
+        else:
+            found.note(
+                "group", f"cannot be examined now ({refusal.code.name}), and a promotion waits for it", group=name
+            )
+
+
+def _why_not_served(kind: str, settings: GroupSettings) -> str | None:
+    """Links need a higher feature level than any kind of group, so only settings can turn one off."""
+    if kind == "streams":
+        return (
+            "is a streams group, which this cluster does not serve; its offsets follow, "
+            "but the application starts here only with group.protocol=classic"
+        )
+    if kind == "consumer" and not settings.consumer.is_enabled:
+        return (
+            "uses the consumer protocol, which is turned off here; "
+            "add it to group.coordinator.rebalance.protocols, or use group.protocol=classic"
+        )
+    if kind not in ("classic", *WITH_CONFIGS):
+        return f"has the type {kind[:100]!r}, which this cluster does not serve, so its application cannot run here"
+    return None
+
+
+def _offsets_topic(found: Findings, site: ControllerContext) -> None:
+    image, factor = site.store.image, site.live.file.groups.offsets_topic_replication_factor or 0
+    if OFFSETS_TOPIC not in image.topic_ids and factor > len(available_brokers(image)):
+        text = f"offsets.topic.replication.factor={factor} needs more brokers here, so no offsets can be stored"
+        found.note("promotion", f"{text}, and a promotion waits for that")
+
+
+def examine_configs(
+    found: Findings, site: ControllerContext, configs: Mapping[str, Mapping[str, SourceConfig] | ApiError]
+) -> None:
+    """May pause."""
+    for name, theirs in sliced(configs.items()):
+        refusals: list[str] = []
+        if not isinstance(theirs, ApiError):
+            own = {key: each.value for key, each in theirs.items() if each.is_own}
+            list(decide.configure_group(site.store.image, name, own, site.live.file.groups, refusals.append))
+        elif theirs.code is ErrorCode.GROUP_AUTHORIZATION_FAILED:
+            text = "the link's user lacks the right DescribeConfigs, so no group configs follow"
+            found.note("rights", text, group=name)
+        else:
+            refusals.append(f"the source does not tell them ({theirs.code.name})")
+        for refusal in refusals:
+            found.note("group", f"its configs do not follow: {refusal}", group=name)

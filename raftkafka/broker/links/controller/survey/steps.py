@@ -1,0 +1,170 @@
+"""Runs the steps of a survey side by side.
+
+Layer 3. Invariant: only Metadata, ListOffsets and Fetch can fail a survey. Each step with another request has its own
+connections and its own deadline, because a source may ignore that request or close the connection.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Collection
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from typing import Final, TypeVar
+
+from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.survey import configs, groups, limits, promotion, rights, room, topics
+from raftkafka.broker.links.controller.survey.findings import Findings
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.api.configs import ResourceType
+from raftkafka.model.api.links import CheckLinkResponse
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.ports.source import SourceCluster, SourceTopic
+
+STEPS_S: Final = 18.0
+"""Optional steps end this long after the survey has begun, which is before the request gives up."""
+LONG_S: Final = 13.0
+"""A check waits this long for the groups. A promotion that has to read them twice at that pace cannot end."""
+USUAL_S: Final = 6.0
+SHORT_S: Final = 3.0
+"""For a step that concerns nothing that moves."""
+
+_T = TypeVar("_T")
+
+
+class Survey:
+    """One examination, with a follower that is not running."""
+
+    def __init__(self, follower: Follower) -> None:
+        self._follower = follower
+        self._found = Findings()
+        self._now = asyncio.get_running_loop().time
+        self._deadline = self._now() + STEPS_S
+        self._others_s = 0.0
+        """How long the source has taken for its configs and rights."""
+
+    async def reach(self) -> SourceCluster:
+        """The metadata of the source. Raises ApiError if that is unusable or this cluster itself."""
+        cluster = await self._follower.remote.metadata(None)
+        image = self._follower.site.store.image
+        own = {(one.host, one.port) for each in image.brokers.values() for one in each.listeners}
+        # Clusters from one container image may have the same id.
+        if cluster.cluster_id == image.cluster_id and own & set(cluster.brokers.values()):
+            servers = self._follower.link.settings.bootstrap_servers
+            raise ApiError(ErrorCode.INVALID_REQUEST, f"{servers} is this cluster, and a cluster cannot follow itself")
+        return cluster
+
+    async def run(self, existing: list[str] | None = None, *, running: Follower | None = None) -> CheckLinkResponse:
+        """A creation passes `existing`, which receives the selected topics that this cluster has too. `running` is the
+        follower of a link that exists. Raises ApiError.
+        """
+        cluster = await self.reach()
+        selected = await in_slices(self._follower.topics.selected, cluster)
+        if existing is not None:
+            existing += [each.name for each in selected if each.name in self._follower.site.store.image.topic_ids]
+        group_count = 0
+        await asyncio.gather(*[self._broker(cluster, each) for each in sorted(cluster.brokers)])
+        if not self._found:
+            group_count = await self._examine(cluster, selected, groups_s=LONG_S if existing is None else USUAL_S)
+        await in_slices(promotion.examine_link, self._found, self._follower)
+        if running is not None:
+            await in_slices(promotion.examine_standstills, self._found, running)
+        return CheckLinkResponse(
+            source_cluster_id=cluster.cluster_id,
+            topic_count=len(selected),
+            partition_count=sum([len(each.leaders) for each in selected]),
+            group_count=group_count,
+            findings=self._found.listed(),
+        )
+
+    async def _broker(self, cluster: SourceCluster, node_id: int) -> None:
+        try:
+            await self._follower.remote.metadata([], node_id=node_id)
+        except ApiError as error:
+            host, port = cluster.brokers[node_id]
+            text = f"broker {node_id} of the source advertises {host}:{port}, which this cluster cannot use: {error.message}"
+            self._found.note("connection", text, error.code)
+
+    async def _examine(self, cluster: SourceCluster, selected: list[SourceTopic], *, groups_s: float) -> int:
+        """Returns the number of groups with offsets in the selected topics."""
+        found, follower, first = self._found, self._follower, min(cluster.brokers)
+        site, names, brokers = follower.site, {each.name for each in selected}, cluster.brokers.values()
+        optional = asyncio.gather(
+            self._apart(brokers, LONG_S, partial(self._timed, partial(configs.read, names))),
+            self._groups(brokers, groups_s),
+            self._apart(brokers, USUAL_S, partial(self._timed, lambda own: own.rights.findings())),
+            self._apart(brokers, USUAL_S, rights.read_users),
+            # Only a broker itself describes its configs.
+            self._apart([cluster.brokers[first]], SHORT_S, partial(limits.read, first)),
+            self._apart(brokers, SHORT_S, room.read),
+        )
+        try:
+            await self._required(cluster, selected)
+        except BaseException:
+            optional.cancel()
+            await asyncio.gather(optional, return_exceptions=True)
+            raise
+        of_topics, (reading, seconds, round_trip_s), of_rights, users, settings, sizes = await optional
+        tiered = await in_slices(configs.examine, found, site, selected, of_topics)
+        if not isinstance(sizes, ApiError):  # a tiered topic gives up its room when a disk fills
+            await in_slices(room.examine, found, site, [each for each in selected if each.name not in tiered], *sizes)
+        await in_slices(rights.examine, found, follower, of_rights, users)
+        if not isinstance(settings, ApiError):
+            limits.examine(found, site, settings, kinds={each.kind for each in reading.groups.values()})
+        promotion.examine_pace(found, groups_s=seconds, others_s=self._others_s, round_trip_s=round_trip_s)
+        return await in_slices(groups.count, reading, names)
+
+    async def _groups(self, brokers: Collection[tuple[str, int]], seconds: float) -> groups.Timed:
+        found, follower = self._found, self._follower
+        timed = await self._apart(brokers, seconds, groups.read)
+        if isinstance(timed, ApiError):
+            promotion.without_groups(found, timed, waited_s=seconds)
+            return groups.NO_GROUPS
+        await in_slices(groups.examine, found, follower, timed.reading)
+        if names := groups.with_configs(timed.reading):
+            read = await self._apart(brokers, USUAL_S, lambda own: own.remote.source.configs(ResourceType.GROUP, names))
+            of_groups = dict.fromkeys(names, read) if isinstance(read, ApiError) else read
+            await in_slices(groups.examine_configs, found, follower.site, of_groups)
+        return timed
+
+    async def _required(self, cluster: SourceCluster, selected: list[SourceTopic]) -> None:
+        found, follower = self._found, self._follower
+        await topics.examine(found, follower, cluster, selected)
+        # A large or distant source must not prevent its link by a search that only informs.
+        try:
+            async with self._within(SHORT_S):
+                await topics.examine_formats(found, follower, cluster, selected)
+        except TimeoutError:
+            found.note("format", "not all logs could be searched for old formats in time")
+        with suppress(TimeoutError):
+            async with self._within(USUAL_S):
+                await promotion.examine_transactions(found, follower, cluster)
+
+    async def _timed(self, step: Callable[[Follower], Awaitable[_T]], own: Follower) -> _T:
+        """For a step that a promotion repeats."""
+        began = self._now()
+        result = await step(own)
+        self._others_s += self._now() - began
+        return result
+
+    def _within(self, seconds: float) -> asyncio.Timeout:
+        return asyncio.timeout_at(min(self._now() + seconds, self._deadline))
+
+    async def _apart(
+        self, brokers: Collection[tuple[str, int]], seconds: float, step: Callable[[Follower], Awaitable[_T]]
+    ) -> _T | ApiError:
+        """Run a step with a follower of its own, which begins at these brokers. Return its result or its failure."""
+        link = self._follower.link
+        servers = ",".join([f"[{host}]:{port}" for host, port in brokers])
+        own = Follower(self._follower.site, replace(link, settings=replace(link.settings, bootstrap_servers=servers)))
+        try:
+            async with self._within(seconds):
+                await own.remote.open()
+                return await step(own)
+        except TimeoutError:
+            return ApiError(ErrorCode.REQUEST_TIMED_OUT, "the source has not answered in time")
+        except ApiError as error:
+            return error
+        finally:
+            own.stop()

@@ -1,0 +1,83 @@
+"""Whether the selected topics exist, can be read and can get mirrors. Layer 3. It needs only the required requests."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.survey.findings import Findings
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.decide import links as decide
+from raftkafka.model.api.links import MirrorState
+from raftkafka.model.api.offsets import EARLIEST
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.slices import sliced
+from raftkafka.model.topics import SCHEMAS_TOPIC
+from raftkafka.ports.source import SourceCluster, SourceTopic
+
+SAMPLE_BYTES: Final = 32 << 10
+SAMPLES_AT_ONCE: Final = 128
+OLD_FORMAT: Final = (
+    "records in a format before Kafka 0.11 cannot be kept byte for byte; they are converted, with the same offsets"
+)
+_NOWHERE: Final = 1 << 62
+
+
+async def examine(found: Findings, follower: Follower, cluster: SourceCluster, topics: Sequence[SourceTopic]) -> None:
+    """Raises ApiError."""
+    await _absent(found, follower, cluster, topics)
+    site = follower.site
+    image = site.store.image
+    new = [each for each in topics if not decide.has_mirror(image, follower.link.name, each.name)]
+    for refusal in (await follower.topics.conflicts(cluster, new, continues_logs=True)).values():
+        found.note("topic", refusal.message, refusal.code)
+
+    def compare() -> None:
+        for theirs in sliced(new):
+            if why := decide.why_not_created(image, theirs.name, site.live.file.default_replication_factor):
+                found.note("topic", why.message, why.code, topic=theirs.name)
+        for theirs in sliced(topics):
+            if any(each.node_id not in cluster.brokers for each in theirs.leaders):
+                text = "has a partition without a leader at the source, for which the copy and the promotion wait"
+                found.note("promotion", text, topic=theirs.name)
+
+    await in_slices(compare)
+    # A fetch beyond the end of a log shows the right to read, and returns no records.
+    wanted = {(each.name, 0): (_NOWHERE, 1) for each in topics}
+    for (name, _), first in (await follower.remote.source.first_batches(cluster, wanted)).items():
+        if isinstance(first, ApiError) and first.code is not ErrorCode.OFFSET_OUT_OF_RANGE:
+            found.refused(name, first, "Read")
+
+
+async def _absent(found: Findings, follower: Follower, cluster: SourceCluster, topics: Sequence[SourceTopic]) -> None:
+    mirrors = {each.name: None for each in await follower.mirrors(MirrorState.COPYING)}
+    absent = [each for each in dict.fromkeys(follower.selection.named_topics) | mirrors if each not in cluster.topics]
+    for each in (await follower.remote.metadata(absent)).topics.values():
+        if each.error_code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
+            found.refused(each.name, ApiError(each.error_code), "Read")  # it implies Describe
+        elif each.name in mirrors:
+            text = "is missing at the source, so a promotion is refused; promote it by force, or delete it here"
+            found.note("promotion", text, topic=each.name)
+        elif "." not in each.name or not topics:
+            found.note("topic", "does not exist at the source, and follows once it does", topic=each.name)
+    if SCHEMAS_TOPIC in cluster.topics and all(each.name != SCHEMAS_TOPIC for each in topics):
+        text = "holds the source's schema registry and is left behind, so the schema ids in copied records stay there"
+        found.note("topic", f"{text}; select it with --topics, and do not exclude it", topic=SCHEMAS_TOPIC)
+    if not topics and not absent:
+        found.note("topic", "no topic that the link's user may describe matches the patterns")
+
+
+async def examine_formats(
+    found: Findings, follower: Follower, cluster: SourceCluster, topics: Sequence[SourceTopic]
+) -> None:
+    """Formats only rise, so the oldest batch of a log has its oldest format."""
+    places = [(each.name, index) for each in topics for index in range(len(each.leaders))]
+    starts = await follower.remote.source.offsets(cluster, places, EARLIEST)
+    places.sort(key=lambda each: each[1])  # one partition of each topic first
+    for at in range(0, len(places), SAMPLES_AT_ONCE):
+        some = places[at : at + SAMPLES_AT_ONCE]
+        wanted = {each: (start, SAMPLE_BYTES) for each in some if isinstance(start := starts[each], int)}
+        for (name, _), first in (await follower.remote.source.first_batches(cluster, wanted)).items():
+            if isinstance(first, tuple) and first.is_converted:
+                found.note("format", OLD_FORMAT, topic=name)

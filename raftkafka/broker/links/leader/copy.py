@@ -1,0 +1,255 @@
+"""The copy of one source partition, for one leadership of its replica here.
+
+Layer 3. The log is its only lasting state. Invariants:
+
+- L1: batches keep their offsets and bytes.
+- L7: after any change of leader on either side, nothing is appended or deleted before the source has returned this log's
+  last batch, or has shown that retention or compaction has removed it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from raftkafka.broker.links.completeness import Completeness
+from raftkafka.broker.links.leader.extension import Extension
+from raftkafka.broker.links.leader.lost_markers import LostMarkers, UnknownOutcomeError
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.metadata.links import Mirror
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
+from raftkafka.model.ids import NO_OFFSET, Offset, TimestampMs
+from raftkafka.model.slices import pause
+from raftkafka.ports.source import Place, Received, Wanted
+from raftkafka.record.copying import filler, is_same_batch, is_stand_in, pieces
+from raftkafka.record.header import BatchHeader, read_header
+
+RETRY_MIN_S: Final = 0.05
+RETRY_MAX_S: Final = 3.0
+
+
+class Copy:
+    """The copying of one mirrored partition. `source_start` and `source_end` are -1 until they are known.
+
+    `can_mark` tells whether the cluster's feature level lets the topic's mark say that it misses tombstones.
+    """
+
+    def __init__(
+        self,
+        partition: Partition,
+        mirror: Mirror,
+        now_ms: Callable[[], TimestampMs],
+        *,
+        completeness: Completeness | None = None,
+        can_mark: Callable[[], bool] = lambda: False,
+    ) -> None:
+        self.partition = partition
+        self.mirror = mirror
+        self.place: Place = partition.name
+        self.leader_epoch = partition.leader_epoch
+        self.source_epoch = -1
+        """The highest leader epoch seen at the source."""
+        self.source_start = self.source_end = int(NO_OFFSET)
+        self.is_fetching = self.is_verified = self.is_over = self.is_raising = False
+        self.divergence: str | None = None
+        self.problem: str | None = None
+        self.retry_at = 0.0
+        self.completeness = completeness or Completeness(partition.log)
+        self._extension = self._new_extension()
+        self._can_mark = can_mark
+        self._retry_s = RETRY_MIN_S
+        self._now_ms = now_ms
+        self._asked_ms = now_ms()
+        """The next answer is not older than this. It may have waited in a socket, so its arrival does not count."""
+        self._last: BatchHeader | None = None
+        self._awaited_end = 0
+        """The log end before the latest response. Until it is committed, nothing more is fetched."""
+        self._verified_start = 0
+        """The source's log start when it was last known to continue this log. It outlasts a failure, such as a full disk."""
+
+    def _new_extension(self) -> Extension:
+        return Extension(self.partition.log, self.leader_epoch, append=self._append, abort=self._abort)
+
+    @property
+    def markers(self) -> LostMarkers:
+        return self._extension.markers
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether the replicas here keep up, and the topic's mark is up to date."""
+        leader = self.partition.leader
+        keeps_up = leader is not None and leader.can_commit and leader.high_watermark >= self._awaited_end
+        return keeps_up and not self._awaits_mark
+
+    @property
+    def _awaits_mark(self) -> bool:
+        """Once the gap is in the log, no later leader would have the doubt, so the metadata must have it first."""
+        return self.completeness.is_doubted and not self.mirror.misses_tombstones and self._can_mark()
+
+    @property
+    def is_behind_start(self) -> bool:
+        return self.partition.earliest_offset < self._start_to_follow
+
+    @property
+    def _start_to_follow(self) -> int:
+        return self.source_start if self.is_verified else min(self._verified_start, self.partition.high_watermark)
+
+    @property
+    def next_offset(self) -> int:
+        """From where on the copy needs the source's batches."""
+        if self.is_verified or self._last is None:
+            return max(self.partition.log.log_end_offset, self.source_start)
+        return self._last.last_offset
+
+    @property
+    def needs_tombstones(self) -> bool:
+        """Whether `find_tombstones` has to run before the next fetch."""
+        return self.markers.needs_tombstones
+
+    async def find_tombstones(self) -> None:
+        """Raises ApiError."""
+        await self.markers.find_tombstones()
+
+    def failed(self, problem: str, now: float) -> None:
+        self._verified_start = self._start_to_follow
+        self.problem, self.is_fetching, self.is_verified = problem, False, False
+        self.retry_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
+
+    def begin(self, last: BatchHeader | None, *, source_epoch: int, source_start: int) -> None:
+        """Prepare to fetch from a leader of the source. `last` is as `log_ends` tells it."""
+        self.source_epoch, self.source_start, self._last, self.is_fetching = source_epoch, source_start, last, True
+        self.is_verified = last is None or is_stand_in(last) or last.last_offset < source_start
+        self._extension = self._new_extension()
+        self.completeness.begin(self.mirror, last)
+        self._asked_ms = self._now_ms()
+
+    def wanted(self, max_bytes: int) -> Wanted:
+        search = self.markers.running_search
+        offset = self.next_offset if search is None else search.next_offset
+        max_bytes = 1 if self._extension.is_bridging else max_bytes
+        return Wanted(self.mirror.source_topic_id, self.source_epoch, offset, max_bytes)
+
+    def take(self, received: Received) -> None:
+        """Append what the source has returned, or set `divergence`. May pause.
+
+        Raises:
+            ApiError: the source or this log refuses, or the batches are damaged.
+        """
+        if received.error_code:
+            raise ApiError(received.error_code, f"the source answers {received.error_code.name}")
+        self.source_end, search = received.high_watermark, self.markers.running_search
+        if received.log_start_offset > self.source_start:
+            self.source_start, self.markers.search = received.log_start_offset, None
+        log = self.partition.log
+        before, now_ms = log.log_end_offset, self._now_ms()
+        asked_ms, self._asked_ms = self._asked_ms, now_ms
+        self.completeness.note(self.source_start, self.source_end, asked_ms if before > self.source_start else now_ms)
+        try:
+            for piece in pieces(received.records, self.leader_epoch):
+                if search is not None:
+                    search.read(piece)
+                elif (new := self._after_overlap(piece)) and not self._add(new, now_ms):
+                    break
+                if self.divergence is not None:
+                    break
+                pause()
+        except CorruptionError as error:
+            raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"the source has damaged records: {error}") from error
+        except UnknownOutcomeError as error:
+            self.divergence = _compacted(self.place, error)
+        if log.log_end_offset > before:
+            self._awaited_end = log.log_end_offset if self._extension.is_bridging else before
+            self.markers.sightings.note(now_ms)
+            self.completeness.note(self.source_start, self.source_end, asked_ms)
+        has_advanced = log.log_end_offset > before or (search is not None and len(received.records))
+        if has_advanced or self.next_offset >= self.source_end:
+            self.problem, self._retry_s = None, RETRY_MIN_S
+
+    def skip_to_end(self, seen_ms: int) -> None:
+        """Fill the gap that `EndGap` has proved, and that the source has had since `seen_ms`. Raises as `take`.
+
+        It must not pause, because a fetch may be under way.
+        """
+        log, end = self.partition.log, self.source_end
+        self.is_verified = True
+        if log.log_end_offset < end and self._may_add(memoryview(filler(end - 1, 0)), seen_ms):
+            try:
+                self._extension.fill(end, source_start=self.source_start)
+            except UnknownOutcomeError as error:
+                self.divergence = _compacted(self.place, error)
+        if log.log_end_offset == end:
+            self.problem = None
+
+    def follow_start(self) -> bool:
+        """Raise the log start towards the source's. True if it has moved. Raises as `take`."""
+        if not self.is_behind_start or self.is_over:
+            return False
+        partition, log, start = self.partition, self.partition.log, self._start_to_follow
+        is_local = not log.config.is_tiered
+        # Before any append, which a full disk refuses.
+        has_moved = is_local and partition.raise_log_start(Offset(min(start, partition.high_watermark)))
+        # If the source has records, the first of them moves the end. Its batch may begin below the start.
+        if log.log_end_offset < start == self.source_end:
+            self._extension.fill(start, source_start=start)
+            self._awaited_end = log.log_end_offset if self._extension.is_bridging else self._awaited_end
+        return (is_local and partition.raise_log_start(Offset(min(start, partition.high_watermark)))) or has_moved
+
+    async def raise_head(self) -> None:
+        """A tiered log follows the source's start through its head. `is_behind_start` stays true after a failure."""
+        self.is_raising, start = True, Offset(min(self._start_to_follow, self.partition.high_watermark))
+        try:
+            if not self.is_over:
+                await self.partition.remote_tier().raise_start(self.partition, start)
+        except ApiError as error:
+            self.problem = f"its start cannot follow the source's: {error.message}"
+        finally:
+            self.is_raising = False
+
+    def _after_overlap(self, piece: memoryview) -> memoryview:
+        """Skip the batches that the log has, and compare the last of them. Fillers may follow that one here."""
+        log = self.partition.log
+        while piece and (theirs := read_header(piece)).base_offset < log.log_end_offset:
+            is_same = theirs.next_offset <= log.log_end_offset
+            if not self.is_verified and (ours := self._last) is not None and theirs.last_offset >= ours.last_offset:
+                is_removed = theirs.base_offset > ours.last_offset
+                is_same = is_same and (is_removed or is_same_batch(ours, theirs, compacts=log.config.compacts))
+                self.is_verified = True
+            if not is_same:
+                self.divergence, self.is_verified = diverged(self.place, theirs.base_offset), False
+                return piece[:0]
+            piece = piece[theirs.batch_size :]
+        self.is_verified = self.is_verified or bool(piece)
+        return piece
+
+    def _may_add(self, new: memoryview, now_ms: int) -> bool:
+        if not self.mirror.misses_tombstones:
+            self.completeness.examine(new, now_ms)
+        return not self._awaits_mark
+
+    def _add(self, new: memoryview, now_ms: int) -> bool:
+        return self._may_add(new, now_ms) and self._extension.add(new, source_start=self.source_start, now_ms=now_ms)
+
+    def _abort(self, producer_id: int, least_epoch: int) -> None:
+        self._before_append()
+        self.partition.end_copied(producer_id, self._now_ms(), least_epoch=least_epoch)
+
+    def _append(self, records: memoryview | bytes) -> None:
+        self._before_append()
+        self.partition.append_copied(records, mirror=self.mirror, now_ms=self._now_ms())
+
+    def _before_append(self) -> None:
+        if self.is_over:
+            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        self.markers.log_grows()
+
+
+def _compacted(place: Place, event: UnknownOutcomeError) -> str:
+    behind = "the link was behind for longer than delete.retention.ms"
+    return f"{behind}, and the source has compacted partition {place[1]} where {event}"
+
+
+def diverged(place: Place, offset: int) -> str:
+    return (
+        f"the source has other records at offset {offset} of partition {place[1]}: it has truncated its log, or the "
+        "topic was created again"
+    )

@@ -1,0 +1,236 @@
+"""Fetches the partitions that this node copies from one broker of the source, in one session.
+
+Layer 3. The next fetch runs while the previous one is replicated and synced. A partition whose replicas fall further
+behind leaves the session until they have caught up, so the link cannot push a follower out of the ISR. One that the
+broker passes over leaves it for `stragglers`, so it cannot hold up the others.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from asyncio.tasks import sleep
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from typing import Final
+
+from raftkafka.broker.links.leader.copy import Copy
+from raftkafka.broker.links.leader.intake import HUNG_S, RESPONSE_BYTES_MAX, WAIT_S, Intake, Pace, is_behind
+from raftkafka.broker.links.leader.rotation import Rotation
+from raftkafka.broker.links.leader.stragglers import STARVED, Stragglers
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.errors import ApiError
+from raftkafka.model.slices import sliced
+from raftkafka.ports.source import FetchStream, Place, Received
+from raftkafka.replica.read_size import CONSUMER_BYTES, ReadSize
+from raftkafka.replica.throttle import Throttle
+
+GROW_WITHIN_S: Final = 1.0
+"""Responses grow as long as they arrive within this time, so a slow network does not time out."""
+ROTATION_BYTES: Final = 256 << 20
+"""If many partitions are behind, each gets its share of this per turn, so none waits long."""
+THROTTLED_ROTATION_S: Final = 8
+THROTTLED_SHARE_MIN_BYTES: Final = 128 << 10
+HELD_WAIT_S: Final = 0.05
+"""How long the source may delay a response while a partition waits for its replicas."""
+COMMIT_POLL_S: Final = 0.002
+SMALL_BYTES: Final = 64 << 10
+SMALL_ROUND_S: Final = 0.02
+"""Small responses come at most this often. That adds little lag, and saves most syncs of a trickle."""
+STARVED_S: Final = 15.0
+"""Longer than the window of Kafka's quotas. Kafka never sends a batch that exceeds the quota of a whole window."""
+
+
+class SourceFetcher:
+    """`give_back` and `start_moved` are those of `Intake`."""
+
+    def __init__(
+        self,
+        open_stream: Callable[[], FetchStream],
+        *,
+        throttle: Callable[[], Throttle | None],
+        give_back: Callable[[Copy, str], None],
+        start_moved: Callable[[Copy], object],
+    ) -> None:
+        self._intake = Intake(give_back=give_back, start_moved=start_moved, removed=self._removed)
+        self.copies = self._intake.copies
+        self._stream = open_stream()
+        self._stragglers = Stragglers(open_stream(), self._intake, throttle=throttle, release=self._admit)
+        self._rotation = Rotation()
+        self._throttle = throttle
+        self._asked: dict[Place, Copy] = {}
+        """The copies in the session. A response belongs to these, whatever has happened to `copies` meanwhile."""
+        self._due: dict[Place, None] = {}
+        """The places to look at before the next fetch."""
+        self._added = asyncio.Event()
+        self._now = asyncio.get_running_loop().time
+        self._response = ReadSize(CONSUMER_BYTES, least=CONSUMER_BYTES, most=RESPONSE_BYTES_MAX)
+        self._served_at = self._now()
+
+    @property
+    def is_throttled(self) -> bool:
+        """Whether a quota of the source delays the session."""
+        return self._stream.is_throttled
+
+    def add(self, copy: Copy, pace: Pace) -> None:
+        self._intake.add(copy, pace)
+        self._admit(copy)
+
+    def remove(self, copy: Copy) -> bool:
+        """False if the copy is not here."""
+        return self._intake.remove(copy)
+
+    def _admit(self, copy: Copy) -> None:
+        self._due[copy.place] = None
+        self._added.set()
+
+    def _removed(self, copy: Copy) -> None:
+        self._stragglers.remove(copy)
+        self._leave_session(copy)
+
+    def _leave_session(self, copy: Copy) -> None:
+        self._rotation.forget(copy)
+        self._asked.pop(copy.place, None)
+        self._due[copy.place] = None
+
+    async def run(self) -> None:
+        """Fetch until the stream fails or no copy is left. All copies are then given back."""
+        try:
+            while self.copies:
+                await self._round()
+        except ApiError as error:
+            self._stragglers.stop()
+            await in_slices(self._fail_all, error.message)
+        finally:
+            self._stragglers.stop()
+            self._stream.close()
+
+    async def _round(self) -> None:
+        max_bytes = self._response.bytes
+        if (throttle := self._throttle()) is not None:
+            if (pause_s := throttle.pause_s(self._now())) > 0:
+                await sleep(min(pause_s, WAIT_S))  # the rate may be raised meanwhile
+                return
+            max_bytes = min(max_bytes, throttle.rate // 4 + 1)
+        self._added.clear()
+        await in_slices(self._look)
+        wait_s = HELD_WAIT_S if self._due and not self._rotation.waiting else WAIT_S
+        if not self._asked:
+            self._served_at = self._now()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(wait_s):
+                    await self._added.wait()
+            return
+        began = self._now()
+        received = await self._fetch(wait_s, max_bytes)
+        took_s = self._now() - began
+        size, slow = await in_slices(self._take, received)
+        await self._intake.find_tombstones()
+        if throttle is not None:
+            throttle.record(size, self._now())
+        if took_s > GROW_WITHIN_S:
+            self._response.lower(self._response.bytes // 2, self._now())
+        elif size >= self._response.bytes // 2:
+            self._response.grow(self._now())
+        if size < min(SMALL_BYTES, max_bytes) and took_s < SMALL_ROUND_S:
+            await sleep(SMALL_ROUND_S - took_s)
+        await self._await_replicas(slow)
+
+    async def _fetch(self, wait_s: float, max_bytes: int) -> dict[Place, Received]:
+        began = self._now()
+        try:
+            return await self._stream.fetch(max_wait_ms=int(wait_s * 1000), max_bytes=max_bytes)
+        except ApiError:
+            if self._now() - began >= HUNG_S:
+                # In the next session, the partition that the broker cannot read would hold up the others again.
+                await in_slices(self._set_aside, list(self._rotation.waiting))
+            raise
+
+    async def _await_replicas(self, slow: list[Copy]) -> None:
+        """A short wait is cheaper than leaving the session and joining it again."""
+        deadline = self._now() + HELD_WAIT_S
+        while slow and self._now() < deadline:
+            await sleep(COMMIT_POLL_S)
+            while slow and slow[-1].is_ready:
+                slow.pop()
+
+    def _look(self) -> None:
+        due, self._due = self._due, {}
+        count = len(due) + len(self._rotation.waiting) + 1
+        share = max(CONSUMER_BYTES, ROTATION_BYTES // count)
+        if (throttle := self._throttle()) is not None:
+            share = min(share, max(THROTTLED_SHARE_MIN_BYTES, throttle.rate * THROTTLED_ROTATION_S // count))
+        for place in sliced(due):
+            if (copy := self.copies.get(place)) is not None and copy not in self._stragglers and copy.is_behind_start:
+                self._intake.follow_start(copy)
+            if copy is None or self.copies.get(place) is not copy or copy in self._stragglers:
+                self._stream.forget(place)
+            else:
+                self._ask_for(copy, share)
+
+    def _ask_for(self, copy: Copy, share: int) -> None:
+        place, pace = copy.place, self._intake.paces[copy]
+        # A copy that waits for its replicas reads only its last batch, and only if it has records to delete (L7).
+        verifies = not copy.is_verified and copy.partition.earliest_offset < copy.source_start
+        if not (copy.is_ready or verifies):
+            self._leave_session(copy)
+            self._stream.forget(place)
+        elif pace.is_straggler:
+            self._stream.forget(place)
+            self._stragglers.add(copy)
+        else:
+            if place not in self._asked:
+                self._stream.forget(place)  # the session may have it for an earlier copy
+            self._asked[place] = copy
+            self._stream.want(place, copy.wanted(min(share, pace.size.bytes) if copy.is_ready else 1))
+            self._note_wait(copy)
+            if copy.is_behind_start:
+                self._due[place] = None
+
+    def _note_wait(self, copy: Copy) -> None:
+        if is_behind(copy):
+            self._rotation.wait(copy, self._now())
+        else:
+            self._rotation.waiting.pop(copy, None)
+
+    def _take(self, received: dict[Place, Received]) -> tuple[int, list[Copy]]:
+        """The bytes of the response, and the copies that now wait for their replicas."""
+        size, slow = 0, []
+        for place, each in sliced(received.items()):
+            size += len(each.records)
+            if (copy := self._asked.get(place)) is None:
+                continue
+            if self._intake.take(copy, each) and place in self._asked:
+                self._rotation.served(copy)
+                self._due[place] = None
+                if not copy.is_ready:
+                    slow.append(copy)
+            elif place in self._asked:
+                self._note_wait(copy)
+                if copy.is_behind_start:
+                    self._due[place] = None
+        self._end_round(size)
+        return size, slow
+
+    def _end_round(self, size: int) -> None:
+        now, is_throttled = self._now(), self._stream.is_throttled
+        if size or not is_throttled:
+            self._served_at = now
+        if passed := self._rotation.end_round(now, is_empty=not size and not is_throttled):
+            if not size:
+                self._response.lower(self._response.bytes // 2, now)
+            self._set_aside(passed)
+        if now - self._served_at > STARVED_S:
+            # A throttled response does not tell which partitions have records.
+            self._set_aside(list(self._asked.values()), STARVED)
+
+    def _set_aside(self, copies: Iterable[Copy], problem: str | None = None) -> None:
+        for copy in sliced(copies):
+            if self._asked.get(copy.place) is copy:
+                self._intake.paces[copy].is_straggler = True
+                copy.problem = problem or copy.problem
+                self._leave_session(copy)
+
+    def _fail_all(self, problem: str) -> None:
+        while self.copies:
+            for copy in sliced(list(self.copies.values())):
+                self._intake.fail(copy, problem)
