@@ -47,7 +47,7 @@ MODULES: Final = {
     "client.accumulator": "client.producer.accumulator",
     "client.appending": "client.producer.appending",
     "client.assignments": "client.admin.reassignments",
-    "client.backoff": "client.connection.backoff",
+    "client.backoff": "model.backoff",
     "client.buffered": "client.consumer.fetched",
     "client.bulk": "client.producer.bulk",
     "client.channels": "client.connection.pool",

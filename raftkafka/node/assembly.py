@@ -18,6 +18,7 @@ from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.jobs.problems import Problems, node_problems
 from raftkafka.broker.links.leader.copiers import Copiers
 from raftkafka.broker.logs.hangs import HangWatch
 from raftkafka.broker.logs.housekeeping import Housekeeping
@@ -73,6 +74,7 @@ class Parts:
     """The parts that `lifecycle` starts and stops. The command line and tests inspect them."""
 
     probe: PrometheusProbe
+    problems: Problems
     replicas: ReplicaTable
     log_dirs: LogDirs
     hangs: HangWatch
@@ -213,6 +215,7 @@ def _expose(
     given.probe.watch(_statistics(given, member, broker, zookeeper=zookeeper, tracing=tracing, security=security))
     return Parts(
         probe=given.probe,
+        problems=node_problems(),
         replicas=services.replicas,
         log_dirs=member.log_dirs,
         hangs=given.hangs,

@@ -19,6 +19,7 @@ from raftkafka import __version__
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.problems import OF_NODE, Problems
 from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
 from raftkafka.compiled.status import status as compiled_status
 from raftkafka.metadata.image import Image
@@ -142,6 +143,14 @@ class Node:
         Raises:
             StartupError: it cannot run here; nothing was changed.
         """
+        # Every task, timer and socket of the node inherits the table from here.
+        token = OF_NODE.set(Problems(asyncio.get_running_loop().time))
+        try:
+            await self._start()
+        finally:
+            OF_NODE.reset(token)
+
+    async def _start(self) -> None:
         self._failure = asyncio.get_running_loop().create_future()
         parts = assemble(
             self.settings,

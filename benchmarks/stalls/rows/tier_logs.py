@@ -172,7 +172,7 @@ ROWS: list[Row] = [
     job("tiered aborts, fetch", partial(_with_aborts, _read), TaskKind.TIER_DOWNLOAD),
     job("tiered aborts, searches by time", partial(_with_aborts, _search), TaskKind.TIER_DOWNLOAD),
     job("tiered aborts, producers of a new replica", partial(_with_aborts, _load_producers), TaskKind.TIER_DOWNLOAD),
-    job("tiered history, retention", _expire, TaskKind.TIER_UPLOAD),
+    job("tiered history, retention", _expire, TaskKind.TIER_RETENTION),
     job("tiered history, sweep", _sweep_history, TaskKind.TIER_SWEEP),
     job("tiered history, sweep of garbage", _sweep_garbage, TaskKind.TIER_SWEEP),
 ]

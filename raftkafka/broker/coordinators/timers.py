@@ -14,7 +14,7 @@ from typing import Generic, TypeVar
 
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.coordinators.log import Settle
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ErrorCode
@@ -54,7 +54,7 @@ class Timers(Generic[_K]):
             self._timer.cancel()
 
     def _retry(self, key: _K, problem: str) -> None:
-        self.set(key, self._loop.time() + background.RESTART_MAX_S)
+        self.set(key, self._loop.time() + runner.RETRIES.max_s)
 
     def _arm(self) -> None:
         if self._heap and (at := self._heap[0][0]) < self._rings_at:

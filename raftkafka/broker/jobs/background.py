@@ -1,41 +1,50 @@
 """Runs background tasks, and keeps an unexpected exception within the unit that `task_kinds` gives the task.
 
 Layer 3. Invariant: every such exception reaches the event loop's handler at once, where the node logs and counts it,
-and ends if the unit is the node. asyncio alone hides a task's exception while the task is referenced.
+and ends if the unit is the node. asyncio alone hides a task's exception while the task is referenced. The exception also
+enters the node's table of problems, which watches every task for stalls.
 """
 
 from __future__ import annotations
 
 import asyncio
-from asyncio.tasks import sleep
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Hashable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from typing import Final
 
+from raftkafka.broker.jobs import runner
+from raftkafka.broker.jobs.problems import Job, ProblemKey, Symptom, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 
 KIND: Final = "raftkafka_task"
 """The key under which an exception handler finds the kind of the task that has failed."""
-RESTART_MIN_S: Final = 0.1
-RESTART_MAX_S: Final = 10.0
-"""The pause before a restart doubles up to this limit. It is short again once a task has run for as long."""
+EXCEPTION_LASTS_S: Final = 30.0
+"""An exception is a problem until it has not recurred for this long. That is longer than the pause before a restart."""
 
 Work = Callable[[], Awaitable[object]]
 OnFailure = Callable[[str], object]
 """Stops the unit, or prepares the next attempt. It gets a description of the failure for a status or a response."""
 
 
-def report(kind: TaskKind, error: BaseException, *, of: object = None) -> str:
+def report(kind: TaskKind, error: BaseException, *, of: Hashable = None) -> str:
     """Pass an unexpected exception to the loop's handler, and return its description. `of` names the unit."""
-    name = kind if of is None else f"{kind} ({of})"
-    asyncio.get_running_loop().call_exception_handler({"message": f"{name} has failed", "exception": error, KIND: kind})
+    key = ProblemKey(kind, of, Symptom.EXCEPTION)
+    asyncio.get_running_loop().call_exception_handler({"message": f"{key} has failed", "exception": error, KIND: kind})
     # The exception's text may quote records or secrets, so only the log has it.
-    return f"{kind} has failed with {type(error).__name__}; see the node's log"
+    cause = f"{kind} has failed with {type(error).__name__}; see the node's log"
+    job = runner.current_job()
+    if job is not None and job.round is not None:
+        # The next round may be minutes away, and only it can tell whether the work has recovered.
+        job.problems.note(key, cause)
+        runner.attach(job, key)
+    else:
+        node_problems().note(key, cause, lasts_s=EXCEPTION_LASTS_S)
+    return cause
 
 
 @contextmanager
-def contained(kind: TaskKind, *, of: object = None, on_failure: OnFailure | None = None) -> Iterator[None]:
+def contained(kind: TaskKind, *, of: Hashable = None, on_failure: OnFailure | None = None) -> Iterator[None]:
     """Report an exception of the block, and continue after it. A task that serves many units puts each in a block."""
     try:
         yield
@@ -46,22 +55,34 @@ def contained(kind: TaskKind, *, of: object = None, on_failure: OnFailure | None
                 on_failure(problem)
 
 
-def start(kind: TaskKind, work: Work, *, of: object = None, on_failure: OnFailure | None = None) -> asyncio.Task[None]:
+def start(
+    kind: TaskKind, work: Work, *, of: Hashable = None, on_failure: OnFailure | None = None
+) -> asyncio.Task[None]:
     """Run `work` on the running loop, and again after a failure if its kind restarts. The task never raises."""
     return asyncio.get_running_loop().create_task(_supervise(kind, work, of, on_failure), name=kind)
 
 
-async def _supervise(kind: TaskKind, work: Work, of: object, on_failure: OnFailure | None) -> None:
-    now, pause_s = asyncio.get_running_loop().time, 0.0
-    while True:
-        began, has_failed = now(), True
-        with contained(kind, of=of, on_failure=on_failure):
-            await attempt(kind, work)
-            has_failed = False
-        if not (has_failed and kind.restarts):
-            return
-        pause_s = min(2 * pause_s, RESTART_MAX_S) if pause_s and now() - began < RESTART_MAX_S else RESTART_MIN_S
-        await sleep(pause_s)
+async def _supervise(kind: TaskKind, work: Work, of: Hashable, on_failure: OnFailure | None) -> None:
+    problems = node_problems()
+    job = Job(kind, of, problems)
+    runner.CURRENT_JOB.set(job)
+    problems.add_job(job)
+    try:
+        failures = 0
+        while True:
+            began = problems.now()
+            with contained(kind, of=of, on_failure=on_failure):
+                await attempt(kind, work)
+                return
+            job.round = None  # The exception has interrupted it.
+            if not kind.restarts:
+                return
+            if problems.now() - began >= runner.RETRIES.max_s:
+                failures = 0  # The task has worked for a while, so the next attempt comes soon.
+            failures += 1
+            await runner.pause(runner.RETRIES.delay_s(failures))
+    finally:
+        problems.remove_job(job)
 
 
 def attempt(kind: TaskKind, work: Work) -> Awaitable[object]:
@@ -72,7 +93,7 @@ def attempt(kind: TaskKind, work: Work) -> Awaitable[object]:
 class Single:
     """A background task that runs at most once at a time."""
 
-    def __init__(self, kind: TaskKind, work: Work, *, of: object = None, on_failure: OnFailure | None = None) -> None:
+    def __init__(self, kind: TaskKind, work: Work, *, of: Hashable = None, on_failure: OnFailure | None = None) -> None:
         self._start = partial(start, kind, work, of=of, on_failure=on_failure)
         self._task: asyncio.Task[None] | None = None
 
@@ -100,7 +121,7 @@ class Tasks:
     def __init__(self) -> None:
         self._running: dict[asyncio.Task[None], None] = {}
 
-    def start(self, kind: TaskKind, work: Work, *, of: object = None, on_failure: OnFailure | None = None) -> None:
+    def start(self, kind: TaskKind, work: Work, *, of: Hashable = None, on_failure: OnFailure | None = None) -> None:
         task = start(kind, work, of=of, on_failure=on_failure)
         self._running[task] = None
         task.add_done_callback(self._running.pop)

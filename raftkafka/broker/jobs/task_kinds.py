@@ -61,6 +61,7 @@ class TaskKind(StrEnum):
     METADATA_WATCH = "watcher of the metadata", Unit.REQUEST
     CONSOLE = "work for the console", Unit.TASK, _RESTARTS
     FILE_WATCH = "check of certificates and secrets", Unit.TASK, _RESTARTS
+    PROBLEM_REVIEW = "review of problems", Unit.TASK, _RESTARTS
     OTHER = "other", Unit.TASK
 
     # The controller
@@ -127,6 +128,7 @@ class TaskKind(StrEnum):
     TIER_PROBE = "probe of the object store", Unit.TASK, _RESTARTS
     TIER_ROUNDS = "rounds of tiered partitions", Unit.TASK, _RESTARTS
     TIER_UPLOAD = "uploads", Unit.TASK, _RESTARTS
+    TIER_RETENTION = "retention of tiered partitions", Unit.TASK
     TIER_COMMITS = "commits of uploads", Unit.TASK, _RESTARTS
     TIER_DOWNLOAD = "download", Unit.REQUEST
     TIER_PRESSURE = "relief of full disks", Unit.TASK, _RESTARTS

@@ -13,13 +13,13 @@ from typing import Final, TypeVar
 from raftkafka.client.admin.group_descriptions import GroupDescription
 from raftkafka.client.admin.many import ask_each
 from raftkafka.client.admin.offset_resets import Bounds, OffsetReset, target, timestamps_of
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.router import Router
 from raftkafka.client.consumer.group.coordinator import Coordinator
 from raftkafka.client.offsets import list_offsets
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api import Request
 from raftkafka.model.api.member_software import DescribeMemberSoftware, DescribeMemberSoftwareResponse
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import GroupId, NodeId, TimestampMs
 

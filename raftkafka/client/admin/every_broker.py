@@ -11,13 +11,13 @@ from asyncio.tasks import sleep
 from random import Random
 from typing import Final, TypeVar
 
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.router import METADATA_TIMEOUT_S, Router
 from raftkafka.client.consumer.group.coordinator import LATER
 from raftkafka.model.api import Request
 from raftkafka.model.api.cluster import Metadata, MetadataResponse
 from raftkafka.model.api.groups import ListGroupsResponse
 from raftkafka.model.api.transactions import ListTransactionsResponse
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.ids import NodeId
 

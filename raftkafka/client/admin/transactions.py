@@ -19,12 +19,12 @@ from raftkafka.client.admin.transaction_types import (
     TransactionDescription,
     TransactionListing,
 )
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.router import Router
 from raftkafka.client.offsets import ROWS_MAX, Row, ask_leaders
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api import Request, producers, transactions
 from raftkafka.model.api.groups import KEY_TYPE_TRANSACTION, FindCoordinator, FindCoordinatorResponse
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import LeaderEpoch, NodeId, ProducerId

@@ -14,12 +14,12 @@ from collections.abc import Callable, Collection
 from random import Random
 from typing import Final, TypeVar
 
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.router import Router
 from raftkafka.client.types import NotReachableError
 from raftkafka.model.api import Request
 from raftkafka.model.api.groups import KEY_TYPE_TRANSACTION, FindCoordinator, FindCoordinatorResponse
 from raftkafka.model.api.groups import Coordinator as Place
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.ids import NodeId
 

@@ -15,7 +15,6 @@ from random import Random
 from typing import Final
 
 from raftkafka.client.connection.address import Address
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.cluster_view import ClusterView, in_parts
 from raftkafka.client.connection.loop_thread import LoopThread
 from raftkafka.client.connection.missing_partitions import MissingPartitions
@@ -24,6 +23,7 @@ from raftkafka.client.connection.unreadable import UnreadableTopics
 from raftkafka.client.types import NotReachableError, OtherBrokerError
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata, MetadataResponse
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.ids import LeaderEpoch, NodeId, PartitionIndex, TopicId
 

@@ -19,7 +19,6 @@ from typing import TYPE_CHECKING, Final, Self, Unpack
 
 from raftkafka.client import losses
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.busy_polling import BUSY_POLL_US, busy_poll, checked_busy_poll
 from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
@@ -37,6 +36,7 @@ from raftkafka.client.types import (
 )
 from raftkafka.client.validation import checked_topic
 from raftkafka.model.api.offsets import EARLIEST, LATEST
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ConfigurationError
 from raftkafka.model.ids import GroupId, TimestampMs
 

@@ -15,7 +15,6 @@ from random import Random
 from typing import Final
 
 from raftkafka.client.connection.awaited_answers import OVERDUE_AFTER_S, AwaitedAnswers
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.pool import Channel
 from raftkafka.client.connection.router import Router
 from raftkafka.client.consumer.fetch_state import PartitionFetch
@@ -25,6 +24,7 @@ from raftkafka.client.consumer.resets import Resets
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api import Response
 from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, NodeId, Offset, PartitionIndex, TimestampMs, TopicIdPartition

@@ -18,7 +18,6 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Final, Self, Unpack
 
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.busy_polling import BUSY_POLL_US, busy_poll, checked_busy_poll
 from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
@@ -47,6 +46,7 @@ from raftkafka.client.types import (
 )
 from raftkafka.client.validation import checked_record, checked_topic
 from raftkafka.model.api.groups import KEY_TYPE_TRANSACTION
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.ports.clock import Clock
 from raftkafka.record.build import estimated_size

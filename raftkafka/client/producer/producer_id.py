@@ -12,9 +12,9 @@ from collections.abc import Callable
 from random import Random
 from typing import Final
 
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.router import Router
 from raftkafka.model.api.producers import InitProducerId, InitProducerIdResponse
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.ids import NO_PRODUCER_ID, ProducerId
 

@@ -30,7 +30,6 @@ from random import Random
 from typing import Final
 
 from raftkafka.client.connection.awaited_answers import OVERDUE_AFTER_S, AwaitedAnswers
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.pool import Channel
 from raftkafka.client.connection.router import Router
 from raftkafka.client.losses import Outputs
@@ -42,6 +41,7 @@ from raftkafka.client.producer.producer_id import Numbering
 from raftkafka.client.types import UNKNOWN_OFFSET
 from raftkafka.model.api import Response
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, NO_TIMESTAMP, LeaderEpoch, NodeId, PartitionIndex, TopicId

@@ -18,7 +18,6 @@ from typing import Final, Self, Unpack
 from uuid import UUID
 
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.busy_polling import BUSY_POLL_US, busy_poll, checked_busy_poll
 from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
@@ -37,6 +36,7 @@ from raftkafka.client.share.verdicts import Handler
 from raftkafka.client.share.workers import Running, Workers
 from raftkafka.client.types import NothingToReadError, NotRunningError, ShareRecord
 from raftkafka.model.api.share_fetch import AcknowledgeType
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
 from raftkafka.model.ids import GroupId, MemberId
 

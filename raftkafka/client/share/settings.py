@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal, get_args
 
-from raftkafka.client.connection.backoff import Backoff
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.fields import INT32_MAX
 from raftkafka.model.frozen import frozen

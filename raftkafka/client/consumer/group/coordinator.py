@@ -5,10 +5,10 @@ from __future__ import annotations
 from random import Random
 from typing import Final
 
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.coordinator import LATER, LOOK_S, MOVED, PURPOSE, KeyCoordinator
 from raftkafka.client.connection.router import Router
 from raftkafka.model.api.groups import KEY_TYPE_GROUP
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.ids import GroupId
 
 __all__ = ["JOIN_PURPOSE", "LATER", "LOOK_S", "MOVED", "PURPOSE", "Coordinator"]

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.security import OPEN, ClientSecurity
 from raftkafka.client.consumer.group.assignors import Assignor
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import GroupId

@@ -9,9 +9,9 @@ from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable
 from random import Random
 
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.router import Router
 from raftkafka.model.api.cluster import Metadata, MetadataResponse
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.topics import why_illegal
 

@@ -8,7 +8,6 @@ from random import Random
 import pytest
 
 from raftkafka.client.connection.address import Address, parse_bootstrap
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.connection.connection import ConnectionFailedError
 from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.unreachable import UnreachableBrokers
@@ -22,6 +21,7 @@ from raftkafka.model.api.cluster import (
     TopicMetadata,
 )
 from raftkafka.model.api.producers import InitProducerId
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
 
 

@@ -6,7 +6,6 @@ from collections import Counter
 from math import inf
 from random import Random
 
-from raftkafka.client.connection.backoff import Backoff
 from raftkafka.client.share.holdings import VERDICTS
 from raftkafka.client.share.jobs import Jobs
 from raftkafka.client.share.machine import ShareMachine
@@ -15,6 +14,7 @@ from raftkafka.client.share.session import Surroundings
 from raftkafka.client.share.settings import ShareSettings
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.share_fetch import AcknowledgeType, Caution, ShareFetchResponse
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.ids import TopicIdPartition
 from tests.unit.client.share.model import Entry, Node, kinds_of
