@@ -48,6 +48,7 @@ MODULES: Final = {
     "client.appending": "client.producer.appending",
     "client.assignments": "client.admin.reassignments",
     "client.backoff": "model.backoff",
+    "client.connection.backoff": "model.backoff",
     "client.buffered": "client.consumer.fetched",
     "client.bulk": "client.producer.bulk",
     "client.channels": "client.connection.pool",

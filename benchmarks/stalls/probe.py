@@ -22,6 +22,8 @@ from typing import Any, Final
 from benchmarks.stalls.backup_orders import BackupOrders
 from benchmarks.stalls.tier_orders import TierOrders
 from raftkafka.adapters.system.clock import SystemClock
+from raftkafka.broker.controller.leader_balance import LeaderBalance
+from raftkafka.broker.controller.zookeeper import ZooKeeperChanges
 from raftkafka.cli.main import run
 from raftkafka.model.ids import TimestampMs
 from raftkafka.node import main
@@ -211,7 +213,7 @@ class ProbedNode(Node):
         return await getattr(BackupOrders(self.parts), name)()
 
     async def order_balance(self) -> None:
-        await self.parts.controller._balance.restore()
+        await self.parts.controller.service(LeaderBalance).restore()
 
     async def order_snapshot(self) -> None:
         self.parts.consensus._parts.core.request_snapshot()
@@ -221,7 +223,7 @@ class ProbedNode(Node):
         return gc.collect()
 
     async def order_reap(self) -> None:
-        upkeep = self.parts.controller._zookeeper
+        upkeep = self.parts.controller.service(ZooKeeperChanges)
         upkeep._reap_at_s = 0.0
         await upkeep.work()
 

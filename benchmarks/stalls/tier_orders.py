@@ -42,11 +42,11 @@ class TierOrders:
 
     async def claim(self) -> str | None:
         await self._tiering.objects.store.probe()
-        await self._tiering.owner.renew()
-        return self._tiering.owner.why_not()
+        await self._tiering.store.owner.renew()
+        return self._tiering.store.owner.why_not()
 
     async def sweep(self) -> None:
-        await self._tiering.sweep.run(lambda: True)
+        await self._tiering.store.garbage_collector.run(lambda: True)
 
     async def fill_disk(self) -> None:
         """Report a full disk until the node has removed uploaded segments."""

@@ -11,8 +11,8 @@ from dataclasses import replace
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.file_watch import FileWatch
-from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.membership.registration import Registration
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.risks import Disks, assess_image, own_quorum

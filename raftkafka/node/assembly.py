@@ -18,19 +18,19 @@ from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.jobs.housekeeping import Housekeeping
 from raftkafka.broker.jobs.problems import Problems, node_problems
 from raftkafka.broker.links.leader.copiers import Copiers
 from raftkafka.broker.logs.hangs import HangWatch
-from raftkafka.broker.logs.housekeeping import Housekeeping
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.controller_channel import ControllerChannel
-from raftkafka.broker.membership.metadata_store import MetadataStore
 from raftkafka.broker.membership.registration import Registration
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.events import PartitionEvents
-from raftkafka.broker.partitions.reconciler import Reconciler
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.fetcher import Fetchers
 from raftkafka.broker.replication.isr import IsrProposer
+from raftkafka.broker.replication.reconciler import Reconciler
 from raftkafka.broker.requests.readiness import Readiness
 from raftkafka.broker.shares.shares import Shares
 from raftkafka.broker.shares.statistics import share_statistics
@@ -64,6 +64,7 @@ from raftkafka.ports.disk import Disk
 from raftkafka.ports.object_store import ObjectStore
 
 if TYPE_CHECKING:
+    from raftkafka.broker.object_store.service import StoreService
     from raftkafka.broker.tiering.tiering import Tiering
     from raftkafka.listeners.http.server import HttpServer
     from raftkafka.node.parts.registry import RegistryPart
@@ -93,6 +94,7 @@ class Parts:
     groups: GroupCoordinator
     shares: Shares
     copiers: Copiers
+    object_store: StoreService | None
     tiering: Tiering | None
     backup: BackupPart
     transactions: TransactionCoordinator
@@ -242,6 +244,7 @@ def _expose(
         groups=services.groups,
         shares=services.shares,
         copiers=services.copiers,
+        object_store=broker.object_store,
         tiering=broker.tiering,
         backup=broker.backup,
         transactions=services.transactions,
@@ -285,7 +288,7 @@ def _statistics(
         shares=lambda: share_statistics(services.shares, services.replicas),
         transactions=broker.transaction_statistics,
         links=raft.links.described,
-        disks=lambda: raft.controller.disks.latest() if raft.controller.active else {},
+        disks=lambda: raft.context.disks.latest() if raft.controller.active else {},
         clock=given.clock,
         zookeeper=None if zookeeper is None else zookeeper[1].statistics,
         traces=None if tracing is None else tracing.statistics,

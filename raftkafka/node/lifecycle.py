@@ -188,6 +188,8 @@ class Node:
         parts.reconciler.start()
         parts.registration.start(advertised(self.settings, [server.port for server in parts.servers]))
         parts.housekeeping.start()
+        if parts.object_store is not None:
+            parts.object_store.start()
         if parts.tiering is not None:
             parts.tiering.start()
         parts.loop_delay.start()
@@ -267,6 +269,8 @@ class Node:
         await parts.backup.stop()
         if parts.tiering is not None:
             await parts.tiering.stop()
+        if parts.object_store is not None:
+            await parts.object_store.stop()
         await parts.controller.stop()
         await parts.peers.close()
         await parts.consensus.stop()

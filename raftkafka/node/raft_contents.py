@@ -10,7 +10,7 @@ from raftkafka.adapters.raft.library import COMMAND_REGULAR
 from raftkafka.adapters.raft.snapshot import Snapshot, SnapshotStore
 from raftkafka.adapters.raft.spans import lineage_of
 from raftkafka.adapters.raft.voters import VoterBook, VoterSet
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import StartupError
 from raftkafka.model.frozen import frozen

@@ -20,10 +20,10 @@ from typing import Final
 from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.partitions.reconciler import Reconciler
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.fetcher import Fetchers
+from raftkafka.broker.replication.reconciler import Reconciler
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image

@@ -15,7 +15,7 @@ from raftkafka.adapters.peers.sources import KafkaSources
 from raftkafka.adapters.system.file_stamps import Stamp, stamp_of
 from raftkafka.adapters.system.settings_files import load_file
 from raftkafka.adapters.system.surroundings import OsSurroundings
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.model.api.node_files import FileProblem, NodeTrust
 from raftkafka.model.cluster_secret import accepted
 from raftkafka.model.errors import ConfigurationError

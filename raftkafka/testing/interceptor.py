@@ -11,7 +11,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
-from raftkafka.broker.produce.plain_writes import FailedRows
+from raftkafka.broker.requests.plain_writes import FailedRows
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.broker.shares.share_partition import SharePartition

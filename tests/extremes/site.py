@@ -6,7 +6,7 @@ import asyncio
 import inspect
 from itertools import starmap
 
-from raftkafka.broker.requests.dispatch import error_of
+from raftkafka.broker.responses.error_codes import error_of
 from raftkafka.metadata import snapshot
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode

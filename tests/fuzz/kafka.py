@@ -13,7 +13,7 @@ import time
 import tracemalloc
 from collections import Counter
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.ids import TopicId
 from raftkafka.wire.kafka.apis import VERSIONS

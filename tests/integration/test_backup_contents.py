@@ -235,7 +235,7 @@ async def test_a_restore_waits_while_the_disk_is_nearly_full(tmp_path, monkeypat
             return "nearly full" in ((await admin.describe_backup()).restore.problem or "")
 
         with monkeypatch.context() as patch:
-            patch.setattr("raftkafka.broker.logs.disk_space.margin_bytes", lambda total: total)
+            patch.setattr("raftkafka.broker.partitions.disk_space.margin_bytes", lambda total: total)
             restore_id = await admin.restore_backup(topic="t", new_name="copy")
             await eventually(waits, "the restore says why it waits")
             await write(cluster, "t", [3])

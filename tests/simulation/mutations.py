@@ -15,7 +15,7 @@ from raftkafka.adapters.peers import patient_timeout
 from raftkafka.adapters.raft.backoff import Backoff
 from raftkafka.adapters.raft.core import RaftCore
 from raftkafka.adapters.raft.patience import Patience
-from raftkafka.broker.controller.controller import Controller
+from raftkafka.broker.controller.heartbeats import Heartbeats
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.fetch import request as fetch_request
 from raftkafka.broker.groups.classic_groups import ClassicGroups
@@ -521,7 +521,7 @@ def take_slow_for_dead() -> Iterator[None]:
 
 def renew_leases_unconfirmed() -> Bug:
     """A controller answers heartbeats for as long as it believes that it leads."""
-    return _replaced(Controller, "_confirm_office", lambda _: lambda self, broker_id: _do_not_wait(self))
+    return _replaced(Heartbeats, "_confirm_leadership", lambda _: lambda self, broker_id: _do_not_wait(self))
 
 
 # A bug has its own faults if those that the seed chooses need up to hundreds of seeds.

@@ -12,7 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 from unittest.mock import patch
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.metadata.command_codec import decode

@@ -23,8 +23,8 @@ from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
 from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.logs.log_dirs import LogDirs
-from raftkafka.broker.partitions.reconciler import Reconciler
 from raftkafka.broker.replication.answers import Answers
+from raftkafka.broker.replication.reconciler import Reconciler
 from tests.simulation.loop import OWNER, Incarnation
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final
 
 from raftkafka.broker.access.passwords import Passwords
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.model.errors import LoginRefusedError, ProtocolError
 from raftkafka.model.rights import SCRAM_MECHANISMS, ScramMechanism
 from raftkafka.model.settings.sasl import OAUTHBEARER, PLAIN, SaslSettings

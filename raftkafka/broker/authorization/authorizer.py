@@ -8,7 +8,7 @@ from itertools import compress
 from typing import Final
 
 from raftkafka.broker.access.audit import Refusals
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.cluster import TopicMetadata

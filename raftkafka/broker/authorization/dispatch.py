@@ -12,7 +12,7 @@ from typing import Final
 from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.authorization.rules import Access, unrestricted
 from raftkafka.broker.authorization.table import RULES
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes
 from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.broker.turns import in_slices

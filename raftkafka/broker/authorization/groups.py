@@ -7,7 +7,7 @@ from typing import Final
 
 from raftkafka.broker.authorization.consumer_groups import HIDDEN_TOPIC, why_not_describe
 from raftkafka.broker.authorization.rules import SENTENCES, Access, on_each, on_group
-from raftkafka.broker.handlers.group_members import lacks_protocol
+from raftkafka.broker.groups.sync_protocol import lacks_protocol
 from raftkafka.broker.responses.partial_refusals import Proceed, after
 from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api import Response

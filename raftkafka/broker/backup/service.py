@@ -20,8 +20,8 @@ from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.controller.queue import Decide
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.object_store.service import StoreService
 from raftkafka.broker.requests.services import Services
-from raftkafka.broker.tiering.tiering import Tiering
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import restores
 from raftkafka.metadata.image import Image
@@ -37,12 +37,12 @@ _OFF: Final = "the controller has backup.enable=false, and deletes the last poin
 
 class Backups:
     def __init__(
-        self, services: Services, site: ControllerContext, tiering: Tiering | None, open_store: OpenStore
+        self, services: Services, site: ControllerContext, object_store: StoreService | None, open_store: OpenStore
     ) -> None:
-        self._services, self._site, self._tiering = services, site, tiering
-        self._sources = Sources(site, None if tiering is None else tiering.objects.store, open_store)
+        self._services, self._site, self._object_store = services, site, object_store
+        self._sources = Sources(site, None if object_store is None else object_store.objects.store, open_store)
         self._cutter = Cutter(services)
-        self._saver = None if tiering is None else Saver(services, tiering, self._cutter)
+        self._saver = None if object_store is None else Saver(services, object_store, self._cutter)
         self._tasks = background.Tasks()
         self._is_active = False
         self._rounds: Rounds | None = None
@@ -55,10 +55,10 @@ class Backups:
         """This node is the controller."""
         if not self._is_active:
             self._is_active = True
-            if self._tiering is not None:
+            if self._object_store is not None:
                 reader = self._sources.reader(api.BackupSource())
-                self._rounds = Rounds(self._site, self._services, self._tiering, reader)
-                self._tiering.sweep.ask_backup = self._rounds.kept
+                self._rounds = Rounds(self._site, self._services, self._object_store, reader)
+                self._object_store.garbage_collector.ask_backup = self._rounds.kept
                 self._tasks.start(TaskKind.BACKUP_ROUNDS, self._rounds.run)
             self._follow(self._site.store.image)
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.model.settings.dynamic import overlaid

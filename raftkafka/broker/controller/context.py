@@ -8,7 +8,7 @@ from random import Random
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.controller.disk_watch import DiskWatch
 from raftkafka.broker.controller.queue import Decide
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.commands import Command
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.image import Image

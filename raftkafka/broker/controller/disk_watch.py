@@ -13,9 +13,10 @@ from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from typing import Final, NamedTuple
 
+from raftkafka.broker.controller.service import Service
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.disks.readings import WINDOW_MIN_S, Reading, Report, WriteRates, largest, placement_shares
 from raftkafka.metadata.image import Image
@@ -59,7 +60,9 @@ class _Answer(NamedTuple):
     report: Report
 
 
-class DiskWatch:
+class DiskWatch(Service):
+    """What the controller knows of the brokers' disks. It asks them only when some work needs to know."""
+
     def __init__(self, *, store: MetadataStore, peers: Peers) -> None:
         self._store = store
         self._peers = peers

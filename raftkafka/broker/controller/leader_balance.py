@@ -12,9 +12,10 @@ from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from typing import Final
 
+from raftkafka.broker.controller.service import Service
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import Decision, elections
 from raftkafka.metadata.image import Image
@@ -31,7 +32,7 @@ CHANGES_PER_ENTRY: Final = 100
 """Leaders that move in one Raft entry."""
 
 
-class LeaderBalance:
+class LeaderBalance(Service):
     """Runs between `begin` and `end`, while this node is the controller."""
 
     def __init__(

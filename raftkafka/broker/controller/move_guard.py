@@ -14,7 +14,7 @@ from typing import Final
 
 from raftkafka.broker.controller.disk_watch import DiskWatch, pace
 from raftkafka.broker.controller.queue import Decide
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata import reassignment
 from raftkafka.metadata.decide import upkeep

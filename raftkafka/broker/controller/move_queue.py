@@ -12,7 +12,7 @@ from typing import Final
 
 from raftkafka.broker.controller.disk_watch import DiskWatch, pace, require_reports
 from raftkafka.broker.controller.move_guard import MoveGuard, Notice
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata import moves
 from raftkafka.metadata.disks import obstacles

@@ -19,7 +19,7 @@ from typing import Final
 
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_reserved_slices
 from raftkafka.metadata.apply import apply_all
 from raftkafka.metadata.command_codec import UnstorableError, encode_checked, entries_of

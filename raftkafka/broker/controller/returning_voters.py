@@ -16,9 +16,10 @@ from dataclasses import replace
 from enum import Enum
 from typing import Final
 
+from raftkafka.broker.controller.service import Service
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import SetUpkeep
 from raftkafka.metadata.decide import Decision
@@ -76,7 +77,7 @@ def next_step(
     return None
 
 
-class ReturningVoters:
+class ReturningVoters(Service):
     """Runs between `begin` and `end`, while this node is the controller."""
 
     def __init__(

@@ -31,33 +31,37 @@ _ROWS: Final[dict[type, tuple[str, Any, tuple[str, ...]]]] = {
 """The field with the rows of a request, the answer to a row, and the fields that name its topic."""
 
 
-def names_schemas(image: Image, request: Any) -> bool:
-    """May pause."""
-    if isinstance(request, ChangeZnodes):
-        return any(
-            SCHEMAS_TOPIC in each.path for each in sliced(getattr(request.change, "operations", [request.change]))
-        )
-    rows, _, keys = _ROWS.get(type(request), ("", None, ()))
-    names = SCHEMAS_TOPIC, image.topic_ids.get(SCHEMAS_TOPIC, SCHEMAS_TOPIC)
-    return any(getattr(row, key) in names for key in keys for row in sliced(getattr(request, rows)))
+class SchemasProtection:
+    """The `controller.Protection` of a node that runs a schema registry."""
 
+    def concerns(self, image: Image, request: Any) -> bool:
+        """Whether the request names `_schemas`. May pause."""
+        if isinstance(request, ChangeZnodes):
+            return any(
+                SCHEMAS_TOPIC in each.path for each in sliced(getattr(request.change, "operations", [request.change]))
+            )
+        rows, _, keys = _ROWS.get(type(request), ("", None, ()))
+        names = SCHEMAS_TOPIC, image.topic_ids.get(SCHEMAS_TOPIC, SCHEMAS_TOPIC)
+        return any(getattr(row, key) in names for key in keys for row in sliced(getattr(request, rows)))
 
-def without_harm(image: Image, decide: Callable[[Image, Any], Decision], proceed: Proceed, request: Any) -> Any:
-    """What `proceed` returns for the harmless rows, with the refusals added. Raises ApiError for a change of znodes."""
-    if isinstance(request, ChangeZnodes):
-        if why := _why_not(image, decide(image, request).commands):
-            raise ApiError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, kept_for_schemas(why).message)
-        return proceed(request)
-    rows, answer, keys = _ROWS[type(request)]
+    def without_harm(
+        self, image: Image, decide: Callable[[Image, Any], Decision], proceed: Proceed, request: Any
+    ) -> Any:
+        """What `proceed` returns for the harmless rows, with the refusals added. Raises ApiError for a change of znodes."""
+        if isinstance(request, ChangeZnodes):
+            if why := _why_not(image, decide(image, request).commands):
+                raise ApiError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, kept_for_schemas(why).message)
+            return proceed(request)
+        rows, answer, keys = _ROWS[type(request)]
 
-    def refusal(row: Any, code: ErrorCode = ErrorCode.NONE) -> Any:
-        alone = type(request)(**{rows: (row,)})
-        why = _why_not(image, decide(image, alone).commands) if names_schemas(image, alone) else None
-        named = {key: value for key in keys if (value := getattr(row, key)) is not None or key != "topic_id"}
-        return why and answer(**named, error_code=code, error_message=kept_for_schemas(why).message)
+        def refusal(row: Any, code: ErrorCode = ErrorCode.NONE) -> Any:
+            alone = type(request)(**{rows: (row,)})
+            why = _why_not(image, decide(image, alone).commands) if self.concerns(image, alone) else None
+            named = {key: value for key in keys if (value := getattr(row, key)) is not None or key != "topic_id"}
+            return why and answer(**named, error_code=code, error_message=kept_for_schemas(why).message)
 
-    codes = ErrorCode.POLICY_VIOLATION, ErrorCode.NONE
-    return refuse_rows(request, proceed, (rows, rows), lambda row: codes[refusal(row) is None], refusal)
+        codes = ErrorCode.POLICY_VIOLATION, ErrorCode.NONE
+        return refuse_rows(request, proceed, (rows, rows), lambda row: codes[refusal(row) is None], refusal)
 
 
 def _why_not(image: Image, changes: Iterable[commands.Command]) -> str | None:

@@ -13,19 +13,20 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
+from raftkafka.broker.controller.inquiry import ask_replicas
+from raftkafka.broker.controller.service import Decided, Routes, Service
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.replication.inquiry import ask_replicas
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import ElectSuccessor
-from raftkafka.metadata.decide import Decision
+from raftkafka.metadata.decide import Decision, elections
 from raftkafka.metadata.election import may_recover
 from raftkafka.metadata.image import Image, PartitionState
 from raftkafka.model.api import Response
 from raftkafka.model.api.broker_lifecycle import BrokerHeartbeat
-from raftkafka.model.api.elections import ElectLeadersResponse
+from raftkafka.model.api.elections import ElectionType, ElectLeaders, ElectLeadersResponse
 from raftkafka.model.api.replicas import LOST, REPLICAS_MAX, ReplicaState, most_complete
 from raftkafka.model.errors import ApiError
 from raftkafka.model.features import LOG_STATE
@@ -60,7 +61,7 @@ def successor_of(image: Image, state: PartitionState, replicas: Sequence[Replica
     )
 
 
-class Successors:
+class Successors(Service):
     """Works between `begin` and `end`, while this node is the controller."""
 
     def __init__(
@@ -79,6 +80,16 @@ class Successors:
         self.found: dict[TopicIdPartition, ElectSuccessor] = {}
         """The result of the last `look`. An operator's unclean election takes its commands from here."""
         store.subscribe(self._image_changed)
+
+    def routes(self) -> Routes:
+        return {ElectLeaders: Decided(decide=self._decide_election, prepare=self._prepare_election)}
+
+    async def _prepare_election(self, request: ElectLeaders) -> None:
+        if request.election_type == ElectionType.UNCLEAN:
+            await self.look()
+
+    def _decide_election(self, image: Image, request: ElectLeaders) -> Decision:
+        return elections.decide_elect_leaders(image, request, self.found)
 
     def begin(self) -> None:
         self._is_active = True

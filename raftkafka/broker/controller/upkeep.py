@@ -18,7 +18,7 @@ from raftkafka.broker.controller.disk_watch import DiskWatch, pace
 from raftkafka.broker.controller.move_guard import MoveGuard
 from raftkafka.broker.controller.move_queue import MoveQueue
 from raftkafka.broker.controller.queue import Decide
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata import moves
 from raftkafka.metadata.decide import Decision, upkeep

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import replace
 from functools import partial
 
 from raftkafka.broker.controller.disk_watch import DiskWatch, require_reports
 from raftkafka.broker.controller.move_queue import COPIES_PER_BROKER_MAX
-from raftkafka.broker.controller.queue import Decide
+from raftkafka.broker.controller.service import Submit
 from raftkafka.broker.controller.upkeep import Mover
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata import moves, reassignment
 from raftkafka.metadata.decide import Decision, upkeep
@@ -22,15 +22,12 @@ from raftkafka.metadata.disks.readings import Reading
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.moves import Aim, Move, Sizes
 from raftkafka.metadata.upkeep import Upkeep
-from raftkafka.model.api import Response
 from raftkafka.model.api import upkeep as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import UPKEEP
 from raftkafka.model.ids import NodeId, TopicIdPartition
 from raftkafka.model.settings.values import ControllerSettings
 from raftkafka.model.slices import sliced
-
-Submit = Callable[[Decide], Awaitable[Response]]
 
 
 class UpkeepRequests:

@@ -15,7 +15,7 @@ from typing import Final
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.group.partition_of import partition_of
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic

@@ -12,8 +12,8 @@ from raftkafka.broker.fetch.checks import FetchChecks, aborted_in, respond
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.records import GROUP_READS, Deferred
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
+from raftkafka.broker.fetch.throttle import ReplicaThrottle
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.replication.throttle import ReplicaThrottle
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.context import RequestContext

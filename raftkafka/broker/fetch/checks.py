@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from raftkafka.broker.fetch.session import FetchRow
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.fetch.throttle import ReplicaThrottle
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.replication.throttle import ReplicaThrottle
 from raftkafka.model.api.fetch import AbortedTransaction, EpochEndOffset, FetchPartition, FetchPartitionResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, Offset, ProducerId, TopicIdPartition

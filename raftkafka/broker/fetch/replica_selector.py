@@ -6,7 +6,7 @@ offset. Otherwise a consumer would be sent back and forth.
 
 from __future__ import annotations
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.api.fetch import FetchPartition
 from raftkafka.model.ids import NO_NODE, NodeId

@@ -22,7 +22,7 @@ from raftkafka.broker.groups.parts import NodeParts
 from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.commits import CommitPlan, WhyNot, plan_commit

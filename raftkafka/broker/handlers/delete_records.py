@@ -14,7 +14,7 @@ from functools import partial
 from operator import eq
 from typing import Final
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.partitions.replicas import ReplicaTable

@@ -7,6 +7,7 @@ from typing import Final
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.shard import MEMBER_SUFFIX_BYTES
+from raftkafka.broker.groups.sync_protocol import lacks_protocol
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.group.effects import Client
 from raftkafka.model.api import group_members as api
@@ -18,8 +19,6 @@ from raftkafka.model.kafka_types import STRING_MAX_BYTES
 JOIN_EXPECTS_ID_FROM: Final = 4
 """The first version of Kafka's JoinGroup whose clients know MEMBER_ID_REQUIRED (KIP-394)."""
 JOIN_SKIPS_ASSIGNMENT_FROM: Final = 9
-SYNC_NAMES_PROTOCOL_FROM: Final = 5
-"""From this version on, Kafka's SyncGroup must say which protocol the member has used (KIP-559)."""
 
 
 class MembershipHandler:
@@ -101,10 +100,6 @@ def client_of(context: RequestContext) -> Client:
 def _host(context: RequestContext) -> str:
     """The client's address as Kafka shows it: Java's format, without a host name."""
     return f"/{as_java_writes(context.client_address.rpartition(':')[0] or context.client_address)}"
-
-
-def lacks_protocol(context: RequestContext, request: api.SyncGroup) -> bool:
-    return context.kafka_version >= SYNC_NAMES_PROTOCOL_FROM and None in (request.protocol_type, request.protocol_name)
 
 
 def routes(services: Services) -> Routes:

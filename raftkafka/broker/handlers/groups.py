@@ -11,7 +11,7 @@ from typing import Final
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.handlers.group_members import check_group_id
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api import groups as api

@@ -10,7 +10,7 @@ from typing import Any, Final, get_args
 from raftkafka.broker.access.audit import audit
 from raftkafka.broker.handlers.controller import NodesOnly
 from raftkafka.broker.handlers.forwarding import forward_extension
-from raftkafka.broker.links.leader.group_offsets import OffsetCopier
+from raftkafka.broker.links.leader.copied_offsets import OffsetCopier
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.model.api.links import AlterLink, CreateLink, DeleteLink, DescribeLinks, LinkRequest, PromoteLink
 from raftkafka.model.api.mirrors import CopyOffsets, CopyOffsetsResponse, DescribeMirrors, DescribeMirrorsResponse

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from raftkafka.broker.handlers.forwarding import FORWARD_PURPOSE
 from raftkafka.broker.handlers.topic_descriptions import TopicDescriptions, online_in
 from raftkafka.broker.membership.controller_channel import ControllerChannel
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.risks import own_quorum
 from raftkafka.broker.turns import in_slices

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator

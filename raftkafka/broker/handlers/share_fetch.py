@@ -9,7 +9,7 @@ from typing import Final
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.handlers.controller import NodesOnly
 from raftkafka.broker.handlers.share_groups import check_supported
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.responses.pending import Pending

@@ -12,7 +12,7 @@ from raftkafka.broker.configs.view import ConfigView, TopicConfigs
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.handlers.metadata import APPLY_WAIT_S
 from raftkafka.broker.membership.controller_channel import ControllerChannel
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api import topics as api

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.turns import in_slices

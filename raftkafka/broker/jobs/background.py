@@ -71,11 +71,12 @@ async def _supervise(kind: TaskKind, work: Work, of: Hashable, on_failure: OnFai
         failures = 0
         while True:
             began = problems.now()
+            has_failed = True
             with contained(kind, of=of, on_failure=on_failure):
                 await attempt(kind, work)
-                return
-            job.round = None  # The exception has interrupted it.
-            if not kind.restarts:
+                has_failed = False
+            job.round = None  # An exception leaves its round open.
+            if not (has_failed and kind.restarts):
                 return
             if problems.now() - began >= runner.RETRIES.max_s:
                 failures = 0  # The task has worked for a while, so the next attempt comes soon.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import AbstractContextManager
 from typing import Protocol
 
-from raftkafka.broker.logs.disk_space import DiskSpace
+from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.errors import StorageError
 from raftkafka.model.ids import TopicIdPartition

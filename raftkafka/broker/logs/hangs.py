@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from raftkafka.broker.logs.disk_space import Health
+from raftkafka.broker.partitions.disk_space import Health
 from raftkafka.ports.disk import Wait
 
 _log = logging.getLogger("raftkafka.disk")

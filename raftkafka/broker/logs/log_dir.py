@@ -15,11 +15,11 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from raftkafka.broker.logs.damaged_copies import DamagedCopies
-from raftkafka.broker.logs.disk_space import DiskSpace
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.logs.journal_upkeep import JournalUpkeep
 from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.broker.logs.late_sync import AFTER_SEGMENTS_S, LateSync
+from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.disk_room import DiskRoom

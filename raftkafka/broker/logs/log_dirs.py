@@ -18,13 +18,13 @@ from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.damaged_copies import DamagedCopies
-from raftkafka.broker.logs.disk_space import DiskSpace, Health
 from raftkafka.broker.logs.flusher import Flusher
 from raftkafka.broker.logs.found_logs import FoundLogs, is_wanted
 from raftkafka.broker.logs.history_files import HistoryFiles
 from raftkafka.broker.logs.journal_upkeep import JournalUpkeep
 from raftkafka.broker.logs.journal_writer import JournalWriter, journaled_logs_max
 from raftkafka.broker.logs.log_dir import OpenLogDir
+from raftkafka.broker.partitions.disk_space import DiskSpace, Health
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image, PartitionState, Topic

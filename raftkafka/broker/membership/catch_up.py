@@ -12,7 +12,7 @@ from typing import Final
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.model.api.cluster import DescribeQuorum, DescribeQuorumResponse
 from raftkafka.model.errors import ApiError
 from raftkafka.ports.consensus import Consensus

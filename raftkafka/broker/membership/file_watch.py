@@ -13,7 +13,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.model.api.node_files import CheckNodeFiles, CheckNodeFilesResponse, FileProblem
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId

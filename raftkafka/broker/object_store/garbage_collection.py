@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from random import Random
 from typing import Final, Protocol
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.turns import in_slices
@@ -44,7 +44,7 @@ class Kept(Protocol):
         ...
 
 
-class Sweep:
+class GarbageCollector:
     """`deleted` counts objects since the start. `ask_backup` raises while the backup's needs are unknown."""
 
     def __init__(

@@ -13,7 +13,7 @@ from random import Random
 from typing import Final
 
 from raftkafka.broker.controller.queue import Decide
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.commands import Command, SetClaim
 from raftkafka.metadata.decide import Decision
 from raftkafka.model.api import Response

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from raftkafka.broker.logs.disk_space import DiskSpace, Health
+from raftkafka.broker.partitions.disk_space import DiskSpace, Health
 from raftkafka.broker.partitions.follower_starts import FollowerStarts
 from raftkafka.broker.partitions.head_rules import continue_head
 from raftkafka.broker.partitions.mirror_rules import forget_foreign_producers, write_refusal

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, cast
 
-from raftkafka.broker.logs.disk_space import DiskSpace, Health
+from raftkafka.broker.partitions.disk_space import DiskSpace, Health
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition

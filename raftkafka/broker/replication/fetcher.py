@@ -12,16 +12,16 @@ import logging
 from collections.abc import Callable
 from math import ceil
 
+from raftkafka.broker.fetch.throttle import ReplicaThrottle
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.logs.disk_space import Health
 from raftkafka.broker.logs.journal_writer import JournalWriter
+from raftkafka.broker.partitions.disk_space import Health
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.answers import Answers
 from raftkafka.broker.replication.followed import Followed
 from raftkafka.broker.replication.leader_connection import LeaderLink
 from raftkafka.broker.replication.log_starts import LogStarts, SaveStarts
-from raftkafka.broker.replication.throttle import ReplicaThrottle
 from raftkafka.broker.turns import in_reserved_slices
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.ids import BrokerEpoch, NodeId, Offset, TimestampMs, TopicIdPartition

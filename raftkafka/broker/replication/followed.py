@@ -15,9 +15,9 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker.logs.disk_space import LOOK_S
+from raftkafka.broker.fetch.throttle import ReplicaThrottle
+from raftkafka.broker.partitions.disk_space import LOOK_S
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.replication.throttle import ReplicaThrottle
 from raftkafka.model.api.fetch import FetchPartition
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NodeId, Offset, TopicIdPartition

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final, NamedTuple, TypeVar
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.responses.pending import Outcome, mapped
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, QuotaEntity

@@ -4,26 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from itertools import chain
-from operator import attrgetter
 from typing import Any, Final
 
 from raftkafka.broker.requests.client_quotas import ClientQuotas, with_throttle
 from raftkafka.broker.requests.services import Routes
+from raftkafka.broker.responses.error_codes import error_of
 from raftkafka.broker.responses.pending import Outcome, Pending, adapted, mapped, outcome_of
 from raftkafka.model.api import Request, name_of, response_of
-from raftkafka.model.api.fetch import Fetch, FetchResponse
-from raftkafka.model.api.produce import Produce, ProduceResponse
-from raftkafka.model.api.share_fetch import ShareFetch, ShareFetchResponse
+from raftkafka.model.api.fetch import Fetch
+from raftkafka.model.api.produce import Produce
+from raftkafka.model.api.share_fetch import ShareFetch
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.slices import sliced_rows
 from raftkafka.ports.probe import Probe
-
-_NONE: Final = ErrorCode.NONE
-"""Looking up an enum member costs ten times as much as reading a global."""
-_CODE_OF: Final = attrgetter("error_code")
-_ACKNOWLEDGE_CODE_OF: Final = attrgetter("acknowledge_error_code")
 
 READS: Final = frozenset(
     {"Fetch", "ListOffsets", "OffsetFetch", "ListGroups", "DescribeGroups", "ListTransactions", "DescribeTransactions"}
@@ -94,35 +87,3 @@ class Dispatch:
         if isinstance(request, Fetch | ShareFetch):
             return mapped(handler(context, quotas.bounded(context, request)), partial(quotas.on_fetched, context))
         return handler(context, request)
-
-
-def _parts(response: object) -> tuple[Any, ...]:
-    for name in ("partitions", "topics", "coordinators", "groups", "members", "results", "resources"):
-        parts: tuple[Any, ...] | None = getattr(response, name, None)
-        if parts is not None:
-            return parts
-    return ()
-
-
-def error_of(response: object) -> ErrorCode:
-    """The error that the metrics count for a response: its own, or else the first error of its rows."""
-    none = _NONE
-    if type(response) is ProduceResponse:
-        rows = response.partitions
-        return rows[0].error_code if len(rows) == 1 else next(filter(None, map(_CODE_OF, rows)), none)
-    own = getattr(response, "error_code", none)
-    if own is not none:
-        return ErrorCode(own)
-    if type(response) is FetchResponse:
-        return next(filter(None, map(_CODE_OF, response.partitions)), none)
-    if type(response) is ShareFetchResponse:
-        codes = chain(map(_CODE_OF, response.partitions), map(_ACKNOWLEDGE_CODE_OF, response.partitions))
-        return next(filter(None, codes), none)
-    for part in sliced_rows(_parts(response)):
-        try:
-            code = part.error_code
-        except AttributeError:
-            code = error_of(part)  # a topic that only groups its partitions
-        if code is not none:
-            return ErrorCode(code)
-    return none

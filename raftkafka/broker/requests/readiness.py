@@ -18,9 +18,9 @@ from typing import Any, Final
 
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.membership.catch_up import CatchUp
-from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.partitions.reconciler import Reconciler
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.replication.reconciler import Reconciler
 from raftkafka.metadata.image import Image
 from raftkafka.model.api import Request
 from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, DescribeQuorum, Metadata

@@ -9,14 +9,14 @@ from typing import Any, Protocol
 
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.fetch.memory import FetchMemory
+from raftkafka.broker.fetch.throttle import ReplicaThrottles
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.links.leader.copiers import Copiers
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.file_watch import FileWatch
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.replication.throttle import ReplicaThrottles
 from raftkafka.broker.responses.pending import Outcome
 from raftkafka.broker.shares.shares import Shares
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator

@@ -13,8 +13,8 @@ from functools import partial
 from typing import Any, Final
 
 from raftkafka.broker.controller.queue import ControllerQueue, Decide
-from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.requests.dispatch import error_of
+from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.responses.error_codes import error_of
 from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.fetch import Fetch

@@ -15,7 +15,7 @@ from typing import Final
 
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.shares.sessions import Session, Sessions
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.turns import in_slices

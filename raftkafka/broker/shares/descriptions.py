@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final, cast
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.shares.syncing import synced
 from raftkafka.broker.shares.table import ShareTable

@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 from typing import Final, TypeVar
 
 from raftkafka.broker.fetch.memory import Reservation
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.shares import acknowledging

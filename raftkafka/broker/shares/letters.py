@@ -15,7 +15,7 @@ from contextlib import suppress
 from typing import Final, cast
 
 from raftkafka.broker.membership.controller_channel import ControllerChannel
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.either_tier import read_cold
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.produce.commits import PendingProduce, PendingProduces

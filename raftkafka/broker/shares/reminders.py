@@ -12,7 +12,7 @@ import asyncio
 from typing import Final, NamedTuple
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.shares.descriptions import ShareDescriptions
 from raftkafka.broker.shares.letters import keeps_redrive_progress
 from raftkafka.broker.turns import in_slices

@@ -14,7 +14,7 @@ from typing import Final, Protocol, TypeVar, cast
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api import share_state
 from raftkafka.model.errors import ApiError, ErrorCode

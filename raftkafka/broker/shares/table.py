@@ -13,7 +13,7 @@ from typing import Final
 
 from raftkafka.broker.coordinators.timers import Timers
 from raftkafka.broker.groups.coordinator import GroupCoordinator
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.shares.letters import DeadLetters, keeps_redrive_progress

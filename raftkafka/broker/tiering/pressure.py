@@ -15,7 +15,7 @@ from typing import Final
 
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.logs.disk_space import DiskSpace
+from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.tiering.leaders import Leaders

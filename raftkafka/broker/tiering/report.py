@@ -56,7 +56,7 @@ class Report:
             downloaded_bytes=tiering.objects.downloaded.size_bytes,
             cache_bytes=tiering.objects.blocks.size_bytes,
             freed_bytes=tiering.pressure.freed_bytes,
-            deleted_objects=tiering.sweep.deleted,
+            deleted_objects=tiering.store.garbage_collector.deleted,
         )
 
     def _led(self, topics: set[str] | None) -> tuple[TieredPartition, ...]:

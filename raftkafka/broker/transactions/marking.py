@@ -15,7 +15,7 @@ from typing import Final, Protocol, cast
 
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.turns import in_slices

@@ -11,7 +11,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Final, cast
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.turns import in_slices

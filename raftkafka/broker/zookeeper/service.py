@@ -23,7 +23,7 @@ from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.jobs.background import Tasks
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.zookeeper import digest
 from raftkafka.broker.zookeeper.callers import Callers
 from raftkafka.broker.zookeeper.changes import ChangeQueue

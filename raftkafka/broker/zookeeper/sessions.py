@@ -16,7 +16,7 @@ from typing import Final
 from raftkafka.broker.jobs.background import Tasks
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.zookeeper import digest
 from raftkafka.broker.zookeeper.callers import Callers
 from raftkafka.metadata.image import Image

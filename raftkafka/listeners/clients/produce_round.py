@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, Protocol
 
-from raftkafka.broker.produce.plain_writes import API, PlainWrites
+from raftkafka.broker.requests.plain_writes import API, PlainWrites
 from raftkafka.broker.turns import turns
 from raftkafka.model.errors import ErrorCode
 from raftkafka.ports.probe import Probe

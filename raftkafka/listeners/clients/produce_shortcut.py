@@ -14,7 +14,7 @@ from typing import Final
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.produce.commits import Commits
-from raftkafka.broker.produce.plain_writes import API, FailedRows, PlainWrites
+from raftkafka.broker.requests.plain_writes import API, FailedRows, PlainWrites
 from raftkafka.compiled import COMPILED
 from raftkafka.listeners.clients.produce_round import STEP_COST, ProduceStep
 from raftkafka.listeners.clients.responses import ResponseQueue

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Final
 
 from raftkafka.broker.access.audit import Refusals
-from raftkafka.broker.produce.plain_writes import PlainWrites
+from raftkafka.broker.requests.plain_writes import PlainWrites
 from raftkafka.listeners.admission import Admission
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.arrivals import Arrivals

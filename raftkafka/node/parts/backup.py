@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, get_args
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.controller.queue import Decide
+from raftkafka.broker.controller.service import Routes, Served, Service
 from raftkafka.broker.requests.services import Services
 from raftkafka.model.api import Response
 from raftkafka.model.api.backup import BackupRequest, DescribeBackup, DescribeBackupResponse
@@ -15,12 +16,12 @@ from raftkafka.model.backup import NO_BACKUP
 
 if TYPE_CHECKING:
     from raftkafka.broker.backup.service import Backups
-    from raftkafka.broker.tiering.tiering import Tiering
+    from raftkafka.broker.object_store.service import StoreService
 
 
-class BackupPart:
-    def __init__(self, services: Services, site: ControllerContext, tiering: Tiering | None) -> None:
-        self._services, self._site, self._tiering = services, site, tiering
+class BackupPart(Service):
+    def __init__(self, services: Services, site: ControllerContext, object_store: StoreService | None) -> None:
+        self._services, self._site, self._object_store = services, site, object_store
         self.built: Backups | None = None
         if services.settings.object_store.backup_enable:
             self._backups()
@@ -30,10 +31,13 @@ class BackupPart:
             from raftkafka.broker.backup.service import Backups
             from raftkafka.node.parts.tiering import open_store
 
-            self.built = Backups(self._services, self._site, self._tiering, open_store)
+            self.built = Backups(self._services, self._site, self._object_store, open_store)
             if self._services.controller.active:
                 self.built.begin()
         return self.built
+
+    def routes(self) -> Routes:
+        return dict.fromkeys(get_args(BackupRequest), Served(serve=self.handle))
 
     def begin(self) -> None:
         if self.built is not None or self._services.store.image.backup != NO_BACKUP:

@@ -29,6 +29,7 @@ from raftkafka.node.parts.transactions import build_transactions
 from raftkafka.node.start_files import StartFiles
 
 if TYPE_CHECKING:
+    from raftkafka.broker.object_store.service import StoreService
     from raftkafka.broker.tiering.tiering import Tiering
 
 
@@ -38,6 +39,7 @@ class Broker:
     replication: Replication
     readiness: Readiness
     transaction_statistics: TransactionStatisticsReader
+    object_store: StoreService | None
     tiering: Tiering | None
     backup: BackupPart
 
@@ -131,20 +133,23 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
             now=given.now,
         ),
     )
+    object_store: StoreService | None = None
     tiering: Tiering | None = None
     if settings.object_store.is_enabled:
         from raftkafka.broker.tiering.report import Report
         from raftkafka.node.parts.tiering import build_tiering
 
-        tiering = build_tiering(given, services, member.live)
+        object_store, tiering = build_tiering(given, services, member.live)
         services = replace(services, tiers=Report(tiering, node_id=settings.node_id, clock=given.clock))
-    backup = raft.controller.backups = BackupPart(services, raft.site, tiering)
+    backup = BackupPart(services, raft.context, object_store)
+    raft.controller.add(backup)
     return Broker(
         services=replace(services, back_up=backup.step),
         backup=backup,
         replication=replication,
         readiness=readiness,
         transaction_statistics=transaction_statistics,
+        object_store=object_store,
         tiering=tiering,
     )
 

@@ -8,7 +8,7 @@ from uuid import UUID
 
 from raftkafka.adapters.metrics.prometheus import PrometheusProbe
 from raftkafka.broker.logs.hangs import HangWatch
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.model.features import FeatureRange
 from raftkafka.model.frozen import frozen

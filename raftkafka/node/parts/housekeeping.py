@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from raftkafka.broker.jobs.housekeeping import Duty, Housekeeping
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.cleaner import LogCleaner
-from raftkafka.broker.logs.housekeeping import Duty, Housekeeping
 from raftkafka.broker.membership.file_watch import LOOK_INTERVAL_S
 from raftkafka.broker.replication.isr import IsrProposer
 from raftkafka.broker.requests.services import Services

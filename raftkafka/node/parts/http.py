@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from raftkafka.adapters.metrics.prometheus import PrometheusProbe
 from raftkafka.broker.access.audit import visitor
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Services
 from raftkafka.listeners.http.access import USER, Access
 from raftkafka.model.context import ANONYMOUS

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from raftkafka.broker.produce.plain_writes import WriteWatcher
+from raftkafka.broker.requests.plain_writes import WriteWatcher
 from raftkafka.broker.requests.services import Services
 from raftkafka.listeners.clients.surroundings import Dispatch
 from raftkafka.model.context import RequestContext

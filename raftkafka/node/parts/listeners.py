@@ -11,9 +11,9 @@ from raftkafka._cgroups import memory_limit_bytes
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.adapters.workers.sender import SENDER
 from raftkafka.broker.handlers import all_routes
-from raftkafka.broker.produce.plain_writes import PlainWrites
 from raftkafka.broker.requests.client_quotas import ClientQuotas
 from raftkafka.broker.requests.dispatch import Dispatch
+from raftkafka.broker.requests.plain_writes import PlainWrites
 from raftkafka.broker.requests.services import Services
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.arrivals import Arrivals

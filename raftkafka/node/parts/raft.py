@@ -19,6 +19,7 @@ from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.own_history import OwnHistory, landmarks_of
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, TopicId
+from raftkafka.node.parts.controller import build_controller
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.security import CONTROLLER, Security
 from raftkafka.ports.source import Sources
@@ -34,7 +35,7 @@ class Raft:
     controller: Controller
     channel: ControllerChannel
     links: Links
-    site: ControllerContext
+    context: ControllerContext
 
 
 def voters_left(given: Given, raft: Raft) -> int:
@@ -94,7 +95,7 @@ def build_raft(
     )
     queue, random = _controller_queue(given, consensus, tracing), given.new_random()
     disks = DiskWatch(store=store, peers=peers)
-    site = ControllerContext(
+    context = ControllerContext(
         store=store,
         live=live,
         peers=peers,
@@ -105,8 +106,8 @@ def build_raft(
         random=random,
         disks=disks,
     )
-    links = Links(site)
-    controller = Controller(
+    links = Links(context)
+    controller = build_controller(
         settings=settings,
         consensus=consensus,
         queue=queue,
@@ -119,11 +120,11 @@ def build_raft(
         new_topic_id=lambda: TopicId(given.new_id()),
         now_ms=given.clock.now_ms,
         guard=_guard(given, security),
-        links=links,
         disks=disks,
     )
+    controller.add(links)
     channel = ControllerChannel(consensus=consensus, controller=controller, peers=peers, envelopes=envelope)
-    return Raft(consensus=consensus, peers=peers, controller=controller, channel=channel, links=links, site=site)
+    return Raft(consensus=consensus, peers=peers, controller=controller, channel=channel, links=links, context=context)
 
 
 def _guard(given: Given, security: Security) -> Guard | None:

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from raftkafka.broker.configs.live_settings import LiveSettings
+from raftkafka.broker.fetch.throttle import ReplicaThrottles
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.registration import Registration
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.partitions.reconciler import Reconciler
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.fetcher import Fetchers, LeaderFetcher
 from raftkafka.broker.replication.isr import IsrProposer
-from raftkafka.broker.replication.throttle import ReplicaThrottles
+from raftkafka.broker.replication.reconciler import Reconciler
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
 from raftkafka.node.parts.given import Given

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from raftkafka.adapters.stores.directory import DirectoryStore
 from raftkafka.broker.configs.live_settings import LiveSettings
+from raftkafka.broker.object_store.service import StoreService
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.tiering.tiering import Tiering
 from raftkafka.model.errors import ConfigurationError
@@ -40,6 +41,10 @@ def _text(key: str, path: Path | None) -> str:
     return text
 
 
-def build_tiering(given: Given, services: Services, live: LiveSettings) -> Tiering:
-    store = given.object_store or open_store(given.settings.object_store)
-    return Tiering(services, store, log=lambda: live.log, random=given.new_random())
+def build_tiering(given: Given, services: Services, live: LiveSettings) -> tuple[StoreService, Tiering]:
+    """The node's object store, and tiered storage on it."""
+    opened = given.object_store or open_store(given.settings.object_store)
+    random = given.new_random()
+    store = StoreService(services, opened, log=lambda: live.log, random=random)
+    services.controller.add(store)
+    return store, Tiering(services, store, random=random)

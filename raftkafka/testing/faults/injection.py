@@ -12,7 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Outcome
 from raftkafka.broker.responses.partial_refusals import after, refuse_rows
 from raftkafka.listeners.clients.surroundings import Dispatch

@@ -9,7 +9,7 @@ from typing import Any
 from raftkafka.adapters.raft.history_guard import HistoryGuard
 from raftkafka.adapters.raft.messages import HistoryReport
 from raftkafka.broker.jobs import background
-from raftkafka.broker.logs.disk_space import DiskSpace
+from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.metadata.disks.forecast import Forecast
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import InvariantViolationError

@@ -15,7 +15,7 @@ from itertools import count, islice
 from random import Random
 from typing import Any, Final, NamedTuple
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.client.connection.connection import Connection
 from raftkafka.client.connection.login import Login
 from raftkafka.model.api import Request

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.logs.cleaner import LoopWorkers
 from raftkafka.broker.logs.log_dirs import LogDirs
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.errors import ApiError, ErrorCode, StorageError

@@ -9,7 +9,7 @@ from random import Random
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.client import Admin
 from raftkafka.metadata.decide.quotas import entity_of
 from raftkafka.metadata.image import Image

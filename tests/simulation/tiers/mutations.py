@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from raftkafka.broker.object_store.cache import Cache
-from raftkafka.broker.object_store.garbage_collection import Sweep
+from raftkafka.broker.object_store.garbage_collection import GarbageCollector
 from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions import head_rules
@@ -121,7 +121,7 @@ def delete_without_a_grace_period() -> Bug:
     def make(original: Any) -> Any:
         return lambda self, **named: original(self, **named | {"grace_ms": 0})
 
-    return _replaced(Sweep, "__init__", make)
+    return _replaced(GarbageCollector, "__init__", make)
 
 
 def ignore_another_owner() -> Bug:

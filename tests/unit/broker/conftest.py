@@ -13,7 +13,7 @@ import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.broker.configs.live_settings import LiveSettings
-from raftkafka.broker.controller.controller import Controller
+from raftkafka.broker.controller.disk_watch import DiskWatch
 from raftkafka.broker.controller.queue import ControllerQueue
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.fetch.checks import FetchChecks
@@ -25,11 +25,11 @@ from raftkafka.broker.handlers.produce import ProduceHandler
 from raftkafka.broker.jobs import background
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.controller_channel import ControllerChannel
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.partitions.reconciler import Reconciler
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.fetcher import Fetchers, LeaderFetcher
+from raftkafka.broker.replication.reconciler import Reconciler
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.marking import MarkerSender, MarkerWriter
 from raftkafka.broker.transactions.verifying import Verifier
@@ -67,6 +67,7 @@ from raftkafka.model.ids import (
 )
 from raftkafka.model.settings.values import FlushPolicy, Settings
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
+from raftkafka.node.parts.controller import build_controller
 from raftkafka.ports.consensus import NotLeaderError, VoterState
 from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
 from raftkafka.ports.peer import PeerUnavailableError
@@ -286,13 +287,14 @@ class World:
         self.all_failed: list[StorageError] = []
         self.lease = True
         self.queue = ControllerQueue(consensus=self.consensus, store=self.store, probe=self.probe, timeout_s=2.0)
-        self.controller = Controller(
+        self.controller = build_controller(
             settings=settings,
             consensus=self.consensus,
             queue=self.queue,
             store=self.store,
             peers=self.peers,
             probe=self.probe,
+            disks=DiskWatch(store=self.store, peers=self.peers),
             random=Random(1),
             new_cluster_id=lambda: "cluster",
             new_topic_id=lambda: TopicId(Random(self.consensus.index).randbytes(16)),

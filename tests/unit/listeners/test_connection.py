@@ -10,7 +10,7 @@ import struct
 
 import pytest
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.client.connection.connection import Connection, ConnectionClosedError
 from raftkafka.listeners.clients.exchange import PARTS_WAITING_MAX

@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.model.api.cluster import Metadata, MetadataResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from tests.support.kafka_link import Link

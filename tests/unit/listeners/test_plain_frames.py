@@ -16,8 +16,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.broker.produce.checks import CheckingProduce
-from raftkafka.broker.produce.plain_writes import PlainWrites
 from raftkafka.broker.requests.dispatch import Dispatch
+from raftkafka.broker.requests.plain_writes import PlainWrites
 from raftkafka.broker.turns import OF_LOOPS, Turns, turns
 from raftkafka.listeners.clients import produce_shortcut
 from raftkafka.listeners.clients.connection import ServerConnection

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from raftkafka.broker.access.logins import ClientLogins
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.responses.pending import adapted
 from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.listeners.clients.server import BrokerServer

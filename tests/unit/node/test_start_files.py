@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.model.features import SUPPORTED
 from raftkafka.model.settings.values import Origin
 from raftkafka.node.main import load_settings

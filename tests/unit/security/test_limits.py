@@ -8,7 +8,7 @@ import pytest
 
 from raftkafka.adapters.oauth import TokenCheck
 from raftkafka.broker.access import passwords
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.client.admin.passwords import upsertion
 from raftkafka.metadata.decide.users import decide_alter_users
 from raftkafka.model.api.scram import AlterUserScramCredentials

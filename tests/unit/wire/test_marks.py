@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.model import cbor
 from raftkafka.model.api.groups import Coordinator, FindCoordinator, FindCoordinatorResponse
 from raftkafka.model.api.produce import Produce, ProducePartition

@@ -21,11 +21,10 @@ from raftkafka.broker.backup.controller.merge import Merged, merge
 from raftkafka.broker.backup.controller.upload import Uploads
 from raftkafka.broker.backup.reader import Reader
 from raftkafka.broker.controller.context import ControllerContext
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.object_store.service import StoreService
 from raftkafka.broker.requests.services import Services
-from raftkafka.broker.tiering.problems import Work
-from raftkafka.broker.tiering.tiering import Tiering
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import NoteSaved
 from raftkafka.metadata.decide import restores
@@ -58,8 +57,8 @@ LEDGER_MIN_BYTES: Final = 1 << 20
 class Rounds:
     """`newest` is None until it is loaded, or if there is no point. `problem` says why it is not complete and recent."""
 
-    def __init__(self, site: ControllerContext, services: Services, tiering: Tiering, reader: Reader) -> None:
-        self._site, self._services, self._tiering, self._reader = site, services, tiering, reader
+    def __init__(self, site: ControllerContext, services: Services, object_store: StoreService, reader: Reader) -> None:
+        self._site, self._services, self._object_store, self._reader = site, services, object_store, reader
         self._clock = services.clock
         self._settings = site.live.file.object_store
         self._now = asyncio.get_running_loop().time
@@ -95,7 +94,7 @@ class Rounds:
 
     async def kept(self) -> Keeping:
         """Raises StoreError, or ApiError until the newest point is loaded."""
-        image, prefix, newest = self._site.store.image, self._tiering.objects.prefix(), self.newest
+        image, prefix, newest = self._site.store.image, self._object_store.objects.prefix(), self.newest
         if not self._is_loaded and (self._settings.backup_enable or image.backup.saved.point):
             raise ApiError(ErrorCode.NOT_CONTROLLER, "the backup is not loaded")
         coming = [image, self._cut_image] if self._settings.backup_enable else []
@@ -109,9 +108,9 @@ class Rounds:
     def _note(self, problem: str | None) -> None:
         self.problem = problem
         if problem is None:
-            self._tiering.problems.solved(Work.BACKUP, None)
+            runner.succeeded()
         else:
-            self._tiering.problems.note(Work.BACKUP, None, problem)
+            runner.failed(problem, grace_s=0.0)
 
     async def _attempt(self) -> str | None:
         image, is_enabled = self._site.store.image, self._settings.backup_enable
@@ -120,7 +119,7 @@ class Rounds:
             if self._site.store.image.feature_level < BACKUP:
                 return f"it needs feature level {BACKUP}; run rk cluster upgrade"
         if not self._is_loaded and (is_enabled or image.backup.saved.point):
-            await self._tiering.owner.confirm()
+            await self._object_store.owner.confirm()
             await self._load(self._site.store.image.backup.saved)
         if is_enabled:
             return await self._round()
@@ -132,7 +131,7 @@ class Rounds:
 
     async def _load(self, saved: Saved) -> None:
         """A point that is newer than the committed one is valid too: its controller was deposed after writing it."""
-        prefix = self._tiering.objects.prefix()
+        prefix = self._object_store.objects.prefix()
         listed = (await self._reader.listed(prefix)).get(prefix, [])
         self._number = max([saved.number, *[each.number for each in listed]])
         ids = [each for each in listed if each.number != saved.number or each.name(prefix) == saved.point]
@@ -213,9 +212,9 @@ class Rounds:
         self._trails = trails
 
     async def _write(self, cut: Cut, trails: Trails, *, is_complete: bool) -> None:
-        site, objects, before = self._site, self._tiering.objects, self.newest
+        site, objects, before = self._site, self._object_store.objects, self.newest
         await confirm_office(self._services)
-        await self._tiering.owner.confirm()
+        await self._object_store.owner.confirm()
         prefix, number = objects.prefix(), self._number + 1
         if self._since_ledger > max(LEDGER_MIN_BYTES, LEDGER_SHARE * self._ledger_bytes):
             await self._write_ledger(prefix, number, trails)
@@ -242,7 +241,7 @@ class Rounds:
         for at in range(0, len(content), PART_BYTES):
             parts.append((generation, self._site.random.getrandbits(64)))
             name = names.name_of(prefix, parts[-1], names.LEDGER)
-            await self._tiering.objects.put(name, formats.seal(name, content[at : at + PART_BYTES]))
+            await self._object_store.objects.put(name, formats.seal(name, content[at : at + PART_BYTES]))
         self._ledger, self._ledger_bytes, self._since_ledger = Ledger(parts, trails), len(content), 0
 
     async def _commit(self, saved: Saved) -> None:

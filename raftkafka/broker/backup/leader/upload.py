@@ -15,9 +15,9 @@ from crc32c import crc32c
 
 from raftkafka.broker.backup.leader.cut import Cutter
 from raftkafka.broker.object_store.puts import Puts
+from raftkafka.broker.object_store.service import StoreService
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.requests.services import Services
-from raftkafka.broker.tiering.tiering import Tiering
 from raftkafka.model.api.backup_steps import SavedLog, SaveJob, SaveLogs, SaveLogsResponse
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, Offset
@@ -36,16 +36,16 @@ JOBS_AT_ONCE: Final = 16
 
 
 class Saver:
-    def __init__(self, services: Services, tiering: Tiering, cutter: Cutter) -> None:
-        self.services, self.tiering, self.cutter = services, tiering, cutter
+    def __init__(self, services: Services, object_store: StoreService, cutter: Cutter) -> None:
+        self.services, self.object_store, self.cutter = services, object_store, cutter
         self._places = asyncio.Semaphore(PUTS)
 
     async def save(self, request: SaveLogs) -> SaveLogsResponse:
         if not 0 <= request.generation < 1 << 32:
             return SaveLogsResponse(problem="the generation does not fit into an extent")
         try:
-            await self.tiering.owner.check_store()
-            async with Puts(self.tiering.objects, self._places) as puts:
+            await self.object_store.owner.check_store()
+            async with Puts(self.object_store.objects, self._places) as puts:
                 return SaveLogsResponse(logs=await _Step(self, puts, request.generation).run(request.jobs))
         except StoreError as error:
             return SaveLogsResponse(problem=str(error))
@@ -54,7 +54,7 @@ class Saver:
 class _Step:
     def __init__(self, saver: Saver, puts: Puts, generation: int) -> None:
         self._replicas, self._brake_of = saver.services.replicas, saver.cutter.brake_of
-        self._prefix = saver.tiering.objects.prefix()
+        self._prefix = saver.object_store.objects.prefix()
         self._puts, self._generation = puts, generation
         self._new_token = partial(saver.services.random.getrandbits, 64)
         self._written_s = max(0, saver.services.clock.now_ms() // 1000) & 0xFFFF_FFFF

@@ -7,10 +7,11 @@ from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, get_args
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.controller.queue import Decide
+from raftkafka.broker.controller.service import Routes, Served, Service
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.links.controller.link_controller import Follower
@@ -37,12 +38,15 @@ FIRST_ACLS_S: Final = 2.0
 _T = TypeVar("_T")
 
 
-class Links:
+class Links(Service):
     def __init__(self, site: ControllerContext) -> None:
         self._site = site
         self._followers: dict[str, Follower] = {}
         self._is_active = False
         site.store.subscribe(self._on_change)
+
+    def routes(self) -> Routes:
+        return dict.fromkeys(get_args(api.LinkRequest), Served(serve=self.handle))
 
     def begin(self) -> None:
         self._is_active = True

@@ -18,7 +18,7 @@ from raftkafka.broker.links.leader.log_ends import LogEnd, log_ends
 from raftkafka.broker.links.leader.quiet_copies import QuietCopies
 from raftkafka.broker.links.leader.standstill import FEW_REPLICAS
 from raftkafka.broker.links.remote import Remote
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.log_starts import SaveStarts

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from raftkafka.broker.replication.throttle import ReplicaThrottles
+from raftkafka.broker.fetch.throttle import ReplicaThrottles
 from raftkafka.metadata.commands import AlterBrokerConfigs, AlterTopicConfigs
 from raftkafka.metadata.image import ALL_BROKERS
 from raftkafka.model.errors import ErrorCode

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import pytest
 
+from raftkafka.broker.controller.fencing import Fencing
 from raftkafka.metadata.commands import InitializeCluster, SetUpkeep
 from raftkafka.metadata.upkeep import ReturningVoter
 from raftkafka.model.api.quorum import RemoveRaftVoter
@@ -143,7 +144,7 @@ async def test_the_next_controller_finishes_the_job(start):
     # The new controller did not see the node register, so it waits until the registration has outlived a session.
     for _ in range(6):
         for node in cluster.disks:
-            cluster.world.controller._liveness.touch(NodeId(node), asyncio.get_running_loop().time())
+            cluster.world.controller.service(Fencing).heard(NodeId(node))
         await cluster.settled()
     assert await cluster.settled() == ("-3 +3", [])
 

@@ -10,7 +10,7 @@ import pytest
 from raftkafka.broker.handlers import forwarding
 from raftkafka.broker.handlers.forwarding import FORWARD_TIMEOUT_MAX_S, patience_s
 from raftkafka.broker.handlers.topics import TopicsHandler
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, DeleteTopics, DeleteTopicsResponse, NewTopic
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from raftkafka.broker.logs import log_dirs
-from raftkafka.broker.logs.disk_space import DiskSpace
+from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import CorruptionError, UnreadableError

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
-from raftkafka.broker.logs.disk_space import LOOK_MAX_S, DiskSpace
+from raftkafka.broker.partitions.disk_space import LOOK_MAX_S, DiskSpace
 from raftkafka.model.errors import DiskFullError, NoDescriptorError
 
 MIB = 1 << 20

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.broker.logs.disk_space import Health
 from raftkafka.broker.logs.hangs import LOOK_S, RELAPSE_S, HangWatch
+from raftkafka.broker.partitions.disk_space import Health
 from raftkafka.ports.disk import Wait
 
 SOUND, SUSPECT, HUNG = Health

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from raftkafka.broker.logs.housekeeping import Duty, Housekeeping
+from raftkafka.broker.jobs.housekeeping import Duty, Housekeeping
 from raftkafka.model.errors import StorageError
 
 

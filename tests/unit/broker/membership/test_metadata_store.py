@@ -7,7 +7,7 @@ from itertools import count
 
 import pytest
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import FIRST_SLICE_S, OF_PROCESS, Turns
 from raftkafka.metadata.apply import apply_all
 from raftkafka.metadata.command_codec import UnknownCommandError, encode
@@ -90,7 +90,7 @@ async def test_a_large_entry_is_prepared_in_slices_and_then_shows_at_once(world,
     before, fence = store.image, [FenceBroker(node_id=1, epoch=store.image.brokers[1].epoch)]
     assert await turns_until_ready(lambda ready: store.prepare(RaftIndex(99), encode(fence), ready)) > 10
     assert store.image is before
-    monkeypatch.setattr("raftkafka.broker.membership.metadata_store.apply_all", None)
+    monkeypatch.setattr("raftkafka.broker.metadata_store.apply_all", None)
     store.apply(RaftIndex(99), encode(fence))
     assert store.image == apply_all(before, RaftIndex(99), fence).image
     assert {each.leader for _, each in store.image.partitions()} == {2}

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.object_store.garbage_collection import Sweep
+from raftkafka.broker.object_store.garbage_collection import GarbageCollector
 from raftkafka.model.tiers import Head
 from raftkafka.ports.object_store import BadObjectError, StoreError
 from tests.unit.broker.tiering.uploaded import PREFIX, uploaded
@@ -23,7 +23,7 @@ class Controller:
 
     def restart(self):
         self.tier.restart()
-        self.sweep = Sweep(
+        self.sweep = GarbageCollector(
             objects=self.tier.objects, owner=self, store=self, clock=self, random=Random(), grace_ms=GRACE_MS
         )
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.broker.partitions import reconciler
-from raftkafka.broker.partitions.reconciler import LOGS_AT_ONCE, RETRY_MAX_S, RETRY_MIN_S
+from raftkafka.broker.replication import reconciler
+from raftkafka.broker.replication.reconciler import LOGS_AT_ONCE, RETRY_MAX_S, RETRY_MIN_S
 from raftkafka.metadata.commands import LoseReplica
 from raftkafka.model.api.broker_lifecycle import OfflineReplica
 from raftkafka.model.errors import CorruptionError, ErrorCode, StorageError

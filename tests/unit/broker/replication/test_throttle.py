@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from raftkafka.broker.replication.throttle import ReplicaThrottle
+from raftkafka.broker.fetch.throttle import ReplicaThrottle
 from raftkafka.model.ids import NodeId
 from tests.unit.broker.replication.test_fetcher import Leader
 

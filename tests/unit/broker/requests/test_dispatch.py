@@ -10,8 +10,9 @@ import pytest
 
 from raftkafka.broker.handlers import all_routes
 from raftkafka.broker.requests.client_quotas import ClientQuotas
-from raftkafka.broker.requests.dispatch import Dispatch, error_of
+from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.requests.services import Services
+from raftkafka.broker.responses.error_codes import error_of
 from raftkafka.model.api import requests
 from raftkafka.model.api.cluster import ApiVersions, DescribeCluster
 from raftkafka.model.api.elections import ElectedPartition, ElectedTopic, ElectLeadersResponse

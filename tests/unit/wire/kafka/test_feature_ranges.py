@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.wire.kafka.session import KafkaSession
 from raftkafka.wire.native.versions import API_VERSIONS_RESPONSE
 from tests.support.kafka_messages import MESSAGES, built

@@ -8,7 +8,7 @@ import uuid
 
 import pytest
 
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.model.api.fetch import FetchPartitionResponse, FetchResponse
 from raftkafka.model.api.produce import ProducePartitionResponse, ProduceResponse
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError

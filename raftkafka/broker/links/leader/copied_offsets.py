@@ -12,8 +12,8 @@ from typing import Any, Final
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.offset_parts import Rows, split
 from raftkafka.broker.groups.shard import GroupShard
-from raftkafka.broker.membership.metadata_store import MetadataStore
-from raftkafka.broker.requests.dispatch import error_of
+from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.responses.error_codes import error_of
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.commits import plan_commit
 from raftkafka.group.consumer.values import FIRST_EPOCH

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from raftkafka.broker.configs.live_settings import LiveSettings
-from raftkafka.broker.membership.metadata_store import MetadataStore
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.ids import NodeId
 from raftkafka.replica.throttle import UNLIMITED, Throttle, is_listed

@@ -1,0 +1,149 @@
+"""The controller's answers to the registrations and heartbeats of brokers.
+
+Layer 3. Invariant (I19): a heartbeat is confirmed only while no other controller can have ended the broker's session.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable
+from contextlib import suppress
+
+from raftkafka.broker.controller.fencing import Fencing
+from raftkafka.broker.controller.leadership import Leadership
+from raftkafka.broker.controller.service import ForNodes, Routes, Service, Submit
+from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.decide import (
+    Decision,
+    brokers,
+    partitions,
+)
+from raftkafka.metadata.image import Broker
+from raftkafka.model.api import Response
+from raftkafka.model.api.broker_lifecycle import (
+    BrokerHeartbeat,
+    BrokerHeartbeatResponse,
+    BrokerRegistration,
+)
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NodeId
+from raftkafka.model.settings.values import ControllerSettings
+from raftkafka.ports.consensus import Consensus, NotLeaderError, OutcomeUnknownError
+from raftkafka.ports.peer import Peers
+
+_log = logging.getLogger("raftkafka.controller")
+
+
+class Heartbeats(Service):
+    """Registers brokers, renews their sessions and acts on what they report. `on_heartbeat` sees each valid heartbeat."""
+
+    def __init__(
+        self,
+        *,
+        settings: ControllerSettings,
+        leadership: Leadership,
+        consensus: Consensus,
+        store: MetadataStore,
+        peers: Peers,
+        submit: Submit,
+        fencing: Fencing,
+        on_heartbeat: Callable[[BrokerHeartbeat], None],
+    ) -> None:
+        self._settings = settings
+        self._probe_timeout_s = settings.probe_timeout_ms / 1000
+        self._tasks = leadership.tasks
+        self._consensus = consensus
+        self._store = store
+        self._peers = peers
+        self._submit = submit
+        self._fencing = fencing
+        self._on_heartbeat = on_heartbeat
+        self._losing: set[NodeId] = set()
+        """The brokers whose report of offline replicas is being committed."""
+
+    def routes(self) -> Routes:
+        return {BrokerRegistration: ForNodes(serve=self._register), BrokerHeartbeat: ForNodes(serve=self._heartbeat)}
+
+    async def _register(self, request: BrokerRegistration) -> Response:
+        alive = await self._earlier_incarnation_lives(request)
+        answer = await self._submit(lambda image: brokers.decide_register(image, request, alive=alive))
+        self._fencing.heard(request.broker_id)
+        return answer
+
+    async def _earlier_incarnation_lives(self, request: BrokerRegistration) -> bool:
+        """True when another process holds this broker id: unfenced, at another address, and answering there."""
+        known = self._store.image.brokers.get(request.broker_id)
+        if known is None or known.fenced or known.incarnation_id == request.incarnation_id:
+            return False
+        if known.listeners == request.listeners or request.broker_id == self._consensus.node_id:
+            # The registering process listens there: two processes cannot share an address, or the Raft files of this node.
+            return False
+        return await self._peers.probe(request.broker_id, timeout_s=self._probe_timeout_s)
+
+    async def _heartbeat(self, request: BrokerHeartbeat) -> BrokerHeartbeatResponse:
+        await self._confirm_leadership(request.broker_id)
+        broker = self._store.image.brokers.get(request.broker_id)
+        if broker is None:
+            return BrokerHeartbeatResponse(error_code=ErrorCode.BROKER_ID_NOT_REGISTERED)
+        if broker.epoch != request.broker_epoch:
+            return BrokerHeartbeatResponse(error_code=ErrorCode.STALE_BROKER_EPOCH)
+        self._fencing.heard(request.broker_id)
+        self._on_heartbeat(request)
+        if await self._reports_losses(request):
+            await self._take_losses(request)
+        if request.want_shut_down and not broker.in_controlled_shutdown:
+            await self._submit(lambda image: brokers.decide_controlled_shutdown(image, request.broker_id))
+        elif broker.fenced and request.applied_index >= broker.epoch and not request.want_shut_down:
+            await self._unfence(broker)
+        return brokers.heartbeat_response(self._store.image, request.broker_id, request.broker_epoch)
+
+    async def _reports_losses(self, request: BrokerHeartbeat) -> bool:
+        if not request.offline_replicas:
+            return False
+        return await in_slices(any, partitions.losses(self._store.image, request))
+
+    async def _take_losses(self, request: BrokerHeartbeat) -> None:
+        """Wait only briefly for the commit. If all disks pause, every broker reports losses and none can be committed,
+        but the leases must go on. A broker repeats its report until the image shows it.
+        """
+        node_id, ended = request.broker_id, asyncio.Event()
+
+        async def commit() -> None:
+            try:
+                await self._submit(lambda image: partitions.decide_lose_replicas(image, request))
+            except ApiError as error:
+                _log.warning("the offline replicas of broker %d could not be handed over: %s", node_id, error)
+            finally:
+                self._losing.discard(node_id)
+                ended.set()
+
+        if node_id not in self._losing:
+            self._losing.add(node_id)
+            self._tasks.start(TaskKind.FENCING, commit, of=node_id)
+            with suppress(TimeoutError):
+                await asyncio.wait_for(ended.wait(), self._settings.request_timeout_ms / 2000)
+
+    async def _unfence(self, broker: Broker) -> None:
+        await self._submit(lambda image: brokers.decide_unfence(image, broker.node_id, broker.epoch))
+
+    async def _confirm_leadership(self, broker_id: NodeId) -> None:
+        """Make sure that no other controller can have started this broker's session before its heartbeat was sent, and
+        that this controller has not ended it. Only then may the broker renew its lease (I19).
+
+        Raises:
+            ApiError: NOT_CONTROLLER.
+        """
+        timeout_s = self._settings.request_timeout_ms / 1000
+        try:
+            await self._consensus.confirm_leadership(broker_id, timeout_s=timeout_s)
+            while (attempts := self._fencing.attempts.get(broker_id)) is not None:
+                # The fence may still be queued, or proposed with an unknown outcome.
+                await self._submit(lambda _: Decision(respond=lambda _: BrokerHeartbeatResponse()))
+                await self._consensus.barrier(timeout_s=timeout_s)
+                if self._fencing.attempts.get(broker_id) == attempts:
+                    del self._fencing.attempts[broker_id]
+        except (NotLeaderError, OutcomeUnknownError) as error:
+            raise ApiError(ErrorCode.NOT_CONTROLLER, f"this node may no longer be the leader: {error}") from error

@@ -1,0 +1,57 @@
+"""The requests that a pure function decides from the image and this node's settings alone. Layer 3."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Final
+
+from raftkafka.broker.controller.service import Decided, Routes, Service
+from raftkafka.metadata.decide import (
+    Decision,
+    acls,
+    configs,
+    features,
+    producers,
+    quotas,
+    tiers,
+    upkeep,
+    users,
+)
+from raftkafka.metadata.image import Image
+from raftkafka.model.api import Request
+from raftkafka.model.api.acls import CreateAcls, DeleteAcls
+from raftkafka.model.api.configs import IncrementalAlterConfigs
+from raftkafka.model.api.features import UpdateFeatures
+from raftkafka.model.api.producers import AllocateProducerIds
+from raftkafka.model.api.quotas import AlterClientQuotas
+from raftkafka.model.api.scram import AlterUserScramCredentials
+from raftkafka.model.api.tiers import AlterTiers
+from raftkafka.model.api.upkeep import SetMachine
+from raftkafka.model.features import FeatureRange
+from raftkafka.model.settings.values import Settings
+
+NO_STORE: Final = "the controller has no object.store.url"
+
+
+class PlainChanges(Service):
+    """A table of routes without any work of its own. `known_features` are the levels that this node supports."""
+
+    def __init__(self, *, settings: Settings, known_features: FeatureRange) -> None:
+        self._settings = settings
+        self._known_features = known_features
+
+    def routes(self) -> Routes:
+        decisions: dict[type[Request], Callable[[Image, Any], Decision]] = {
+            AllocateProducerIds: producers.decide_allocate_producer_ids,
+            AlterClientQuotas: quotas.decide_alter_quotas,
+            # A node with an object store replaces this route.
+            AlterTiers: partial(tiers.decide_alter_tiers, why_not_owner=NO_STORE),
+            AlterUserScramCredentials: users.decide_alter_users,
+            CreateAcls: acls.decide_create_acls,
+            DeleteAcls: acls.decide_delete_acls,
+            IncrementalAlterConfigs: partial(configs.decide_alter_configs, settings=self._settings),
+            SetMachine: upkeep.decide_set_machine,
+            UpdateFeatures: partial(features.decide_update_features, known=self._known_features),
+        }
+        return {kind: Decided(decide=decide) for kind, decide in decisions.items()}

@@ -1,0 +1,109 @@
+"""The requests that create, grow, move and delete topics. Layer 3."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from random import Random
+from typing import Final
+
+from raftkafka.broker.controller.disk_watch import DiskWatch
+from raftkafka.broker.controller.leadership import Leadership
+from raftkafka.broker.controller.service import Decided, Routes, Service
+from raftkafka.broker.jobs.problems import loop_time
+from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.metadata.decide import (
+    Decision,
+    new_partitions,
+    partitions,
+    reassignments,
+    topics,
+)
+from raftkafka.metadata.decide.available_brokers import available_brokers
+from raftkafka.metadata.image import Image
+from raftkafka.model.api.broker_lifecycle import (
+    AlterPartition,
+)
+from raftkafka.model.api.partitions import CreatePartitions
+from raftkafka.model.api.reassignments import AlterPartitionReassignments, ListPartitionReassignments
+from raftkafka.model.api.topics import CreateTopics, DeleteTopics
+from raftkafka.model.ids import TopicId
+from raftkafka.model.settings.values import Settings
+from raftkafka.ports.consensus import Consensus
+
+BROKERS_START_S: Final = 10.0
+"""How long, after an election, a request waits for brokers that are still starting."""
+
+
+class TopicChanges(Service):
+    """Gives the pure decisions about topics what they need besides the image: the settings, free space and new ids."""
+
+    def __init__(
+        self,
+        *,
+        settings: Settings,
+        leadership: Leadership,
+        consensus: Consensus,
+        store: MetadataStore,
+        disks: DiskWatch,
+        random: Random,
+        new_topic_id: Callable[[], TopicId],
+    ) -> None:
+        self._settings = settings
+        self._leadership = leadership
+        self._consensus = consensus
+        self._store = store
+        self._disks = disks
+        self._random = random
+        self._new_topic_id = new_topic_id
+
+    def routes(self) -> Routes:
+        delete = partial(topics.decide_delete_topics, delete_topic_enable=self._settings.delete_topic_enable)
+        return {
+            CreateTopics: Decided(decide=self._create, prepare=self._prepare_creation),
+            CreatePartitions: Decided(decide=self._grow, prepare=self._prepare_growth),
+            DeleteTopics: Decided(decide=delete),
+            AlterPartition: Decided(decide=partitions.decide_alter_partition),
+            AlterPartitionReassignments: Decided(decide=reassignments.decide_reassign),
+            ListPartitionReassignments: Decided(decide=lambda _, asked: reassignments.decide_list_reassignments(asked)),
+        }
+
+    def _create(self, image: Image, request: CreateTopics) -> Decision:
+        return topics.decide_create_topics(
+            image,
+            request,
+            default_partitions=self._settings.num_partitions,
+            default_replication_factor=self._settings.default_replication_factor,
+            new_topic_id=self._new_topic_id,
+            random=self._random,
+            shares=self._disks.shares(),
+            settings=self._settings,
+        )
+
+    def _grow(self, image: Image, request: CreatePartitions) -> Decision:
+        return new_partitions.decide_create_partitions(image, request, random=self._random, shares=self._disks.shares())
+
+    async def _prepare_creation(self, request: CreateTopics) -> None:
+        default = self._settings.default_replication_factor
+        factors = [default if each.replication_factor == -1 else each.replication_factor for each in request.topics]
+        await self._prepare_placement(max(factors, default=1), timeout_ms=request.timeout_ms)
+
+    async def _prepare_growth(self, request: CreatePartitions) -> None:
+        await self._prepare_placement(1, timeout_ms=request.timeout_ms)
+
+    async def _prepare_placement(self, brokers_wanted: int, *, timeout_ms: int) -> None:
+        await self._brokers_registered(brokers_wanted, timeout_ms=timeout_ms)
+        if len(self._store.image.brokers) > 1:
+            await self._disks.glance()
+
+    async def _brokers_registered(self, wanted: int, *, timeout_ms: int) -> None:
+        """While a cluster starts, wait for `wanted` brokers to register, if it has that many: ports open before
+        registration ends. After startup, do not wait for missing brokers.
+        """
+        left_s = min(self._leadership.active_since + BROKERS_START_S - loop_time(), timeout_ms / 2000)
+        image = self._store.image
+        known = max(len(image.members()), len(self._consensus.voters()))
+        # The voters say nothing about the number of brokers if some of them are dedicated controllers.
+        expected = wanted if image.controllers_only() else min(wanted, known)
+        if left_s > 0:
+            await self._store.wait_for(lambda image: len(available_brokers(image)) >= expected, timeout_s=left_s)

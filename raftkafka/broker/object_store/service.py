@@ -1,0 +1,150 @@
+"""Joins what tiering and the backup share of the object store, and runs its probe, claim and garbage collection.
+
+Layer 3. Invariant (O7): each loop waits only for its own work, so a slow store holds up neither the disks nor the other loops.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from random import Random
+from typing import Final
+
+from raftkafka.broker.controller.service import Decided, Routes, Service
+from raftkafka.broker.jobs import background, runner
+from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.object_store.garbage_collection import GarbageCollector
+from raftkafka.broker.object_store.objects import Objects
+from raftkafka.broker.object_store.ownership import UNCONFIRMED, Owner
+from raftkafka.broker.object_store.takeover import take_over
+from raftkafka.broker.requests.services import Services
+from raftkafka.metadata.applying.tiers import is_tiered
+from raftkafka.metadata.changes import Changes
+from raftkafka.metadata.decide import Decision, tiers
+from raftkafka.metadata.image import Image
+from raftkafka.model.api.tiers import AlterTiers
+from raftkafka.model.backoff import Backoff
+from raftkafka.model.errors import ApiError
+from raftkafka.model.settings.values import LogSettings
+from raftkafka.ports.object_store import ObjectStore, StoreError
+
+RETRY_S: Final = 2.0
+COLLECTION_PAUSE_MAX_S: Final = 600.0
+ENTRIES_MIN: Final = 100
+ROWS_PER_ENTRY: Final = 4
+
+
+class StoreService(Service):
+    """This node's object store. Every node reads and writes `objects`; only the controller claims them and deletes any."""
+
+    def __init__(
+        self, services: Services, store: ObjectStore, *, log: Callable[[], LogSettings], random: Random
+    ) -> None:
+        settings = services.settings.object_store
+        metadata = services.store
+        self.objects = Objects(
+            store, cache_bytes=settings.cache_bytes, prefix=lambda: metadata.image.claim.prefix, settings=log
+        )
+        self.owner = Owner(store, metadata, services.controller.submit, random)
+        self.garbage_collector = GarbageCollector(
+            objects=self.objects,
+            owner=self.owner,
+            store=metadata,
+            clock=services.clock,
+            random=random,
+            grace_ms=settings.delete_delay_ms,
+        )
+        self._controller = services.controller
+        self._consensus = services.consensus
+        self._metadata = metadata
+        self._takeover = settings.takeover
+        self._interval_s = max(RETRY_S, settings.task_interval_ms / 1000)
+        self._collection_pause_s = min(settings.delete_delay_ms / 8000, COLLECTION_PAUSE_MAX_S)
+        self._tasks = background.Tasks()
+        self._is_needed = settings.backup_enable
+        self._entries = 0
+        """The changes of the image since this service last asked for a snapshot."""
+        self._claim_is_due = asyncio.Event()
+        self._claim_has_failed = False
+        metadata.subscribe(self._on_change)
+
+    def routes(self) -> Routes:
+        return {AlterTiers: Decided(decide=self._decide_alter_tiers)}
+
+    def start(self) -> None:
+        """Start the loops. The node does not wait for the probe, because its local logs need no store."""
+        self._tasks.start(TaskKind.TIER_PROBE, self._probe)
+        self._tasks.start(TaskKind.TIER_CLAIM, self._keep_claim)
+        self._tasks.start(TaskKind.TIER_SWEEP, self._keep_collecting)
+
+    async def stop(self) -> None:
+        """Stop the loops, and close the store."""
+        await self._tasks.stop()
+        await self.objects.stop()
+
+    def _decide_alter_tiers(self, image: Image, request: AlterTiers) -> Decision:
+        return tiers.decide_alter_tiers(image, request, why_not_owner=self.owner.why_not())
+
+    def _on_change(self, image: Image, changes: Changes) -> None:
+        """A cluster writes nothing to the store before its first tiered topic, unless it has a backup."""
+        if not self._is_needed:
+            topics = (image.topics.get(each) for each in (*changes.topics_created, *changes.configs))
+            self._is_needed = bool(image.claim.prefix) or any(each and is_tiered(each.configs) for each in topics)
+            if self._is_needed:
+                self._claim_is_due.set()
+        elif changes.controller:
+            self._claim_is_due.set()
+        if self._is_needed:
+            self._shorten_journal(image)
+
+    def _shorten_journal(self, image: Image) -> None:
+        """Every upload adds an entry to Raft's journal, which a start applies again. A larger image waits for more of them."""
+        rows = image.topic_index().partition_count + len(image.acls) + len(image.znodes.nodes)
+        self._entries += 1
+        if self._entries >= ENTRIES_MIN + rows // ROWS_PER_ENTRY:
+            self._entries = 0
+            self._consensus.request_snapshot()
+
+    async def _probe(self) -> None:
+        steady = Backoff(first_s=self._interval_s, max_s=self._interval_s)
+        await runner.retry(self.objects.store.probe, on=(StoreError,), backoff=steady, grace_s=0.0)
+
+    async def _keep_claim(self) -> None:
+        await runner.repeat(
+            self._claim, every_s=self._claim_pause_s, on=(StoreError,), grace_s=0.0, wake=self._claim_is_due
+        )
+
+    async def _claim(self) -> None:
+        self._claim_has_failed = False
+        if not (self._is_needed and self._controller.active):
+            return
+        self._claim_has_failed = True
+        try:
+            if self._takeover and self.owner.why_not() not in (None, UNCONFIRMED):
+                await take_over(self.objects, self.owner, self._metadata.image, self._takeover)
+            await self.owner.renew()
+        except ApiError as error:
+            runner.failed(runner.cause_of(error))  # The controller has changed, or Raft has no majority.
+            return
+        self._claim_has_failed = False
+
+    def _claim_pause_s(self) -> float:
+        """Uploads wait for a first claim and for a takeover, so these are retried soon."""
+        if self._claim_has_failed and (self._takeover or self.owner.why_not() == UNCONFIRMED):
+            return RETRY_S
+        return self._interval_s
+
+    async def _keep_collecting(self) -> None:
+        await runner.pause(self._collection_pause_s)
+        await runner.repeat(self._collect, every_s=self._collection_pause_s, on=(StoreError,), grace_s=0.0)
+
+    async def _collect(self) -> None:
+        if not self._may_collect():
+            return
+        try:
+            await self.garbage_collector.run(self._may_collect)
+        except ApiError as error:
+            runner.failed(runner.cause_of(error))  # The controller has changed, or Raft has no majority.
+
+    def _may_collect(self) -> bool:
+        return self._controller.active and self.owner.why_not() is None
