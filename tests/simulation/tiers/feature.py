@@ -9,10 +9,10 @@ from contextlib import ExitStack, contextmanager
 from typing import Any, Final
 from unittest.mock import patch
 
-from raftkafka.broker.object_store import cache, objects
+from raftkafka.broker.object_store import cache, objects, service
 from raftkafka.broker.object_store import ownership as owner
 from raftkafka.broker.partitions import head_rules
-from raftkafka.broker.tiering import tiering, upload
+from raftkafka.broker.tiering import upload
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.storage.append.truncation import LogTruncation
 from raftkafka.storage.tier import blocks
@@ -79,7 +79,7 @@ class Store(Feature):
                 (cache, "HOLD_S", 0.5),
                 (objects, "LISTS_BYTES", block_bytes * 40),
                 (owner, "CHECK_S", 3.0),
-                (tiering, "RETRY_S", 1.0),
+                (service, "RETRY_S", 1.0),
                 (head_rules, "_continues", counting_heads),
                 (LogTruncation, "truncate_fully_and_start_at", counting_restarts),
             ):
