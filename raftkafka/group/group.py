@@ -13,7 +13,7 @@ from raftkafka.group import consumer_protocol
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.effects import GroupLimits, GroupState, Now
-from raftkafka.group.offsets import NO_TOPICS, CommittedOffsets, Place
+from raftkafka.group.offsets import NO_TOPICS, CommittedOffsets, TopicPartitionTuple
 from raftkafka.group.records import COPIED_EPOCH, CommittedOffset, GroupLogRecord, GroupRecord, OffsetRecord
 from raftkafka.group.share.membership import ShareMembership
 from raftkafka.model.api import committed_offsets as api
@@ -92,7 +92,7 @@ class Group:
             if membership.protocol_type != consumer_protocol.PROTOCOL_TYPE:
                 return DeleteDecision(error_code=_E.NON_EMPTY_GROUP)
             subscribed = membership.subscriptions.topics
-        places: dict[Place, None] = {}
+        places: dict[TopicPartitionTuple, None] = {}
         topics: list[api.OffsetDeleteTopicResponse] = []
         for topic in sliced(request.topics):
             # If the subscriptions are unknown, treat every topic as subscribed.
@@ -105,7 +105,9 @@ class Group:
             topics.append(api.OffsetDeleteTopicResponse(name=topic.name, partitions=tuple(rows)))
         return DeleteDecision(records=tuple(self.tombstones(sliced(places))), topics=tuple(topics))
 
-    def expired(self, *, retention_ms: int, now: Now, among: list[Place] | None = None) -> list[Place]:
+    def expired(
+        self, *, retention_ms: int, now: Now, among: list[TopicPartitionTuple] | None = None
+    ) -> list[TopicPartitionTuple]:
         """The offsets that are unused for `retention_ms` (KIP-211), and those of deleted topics. Never pauses.
 
         Offsets of a stable group expire only once its subscriptions are read.
@@ -126,7 +128,7 @@ class Group:
             over = expired(among=over)  # a tool or a consumer without a subscription may commit to an empty group
         return self.offsets.orphans(among) + over
 
-    def expiry(self, *, retention_ms: int, now: Now) -> tuple[list[Place], bool]:
+    def expiry(self, *, retention_ms: int, now: Now) -> tuple[list[TopicPartitionTuple], bool]:
         """The `expired` offsets, and whether the group ends with them. May pause.
 
         The second result holds when the call returns. The offsets must be checked again before they are removed.
@@ -134,13 +136,13 @@ class Group:
         membership, offsets = self.membership, self.offsets
         before = self.version, offsets.appends
         places = offsets.places
-        over: list[Place] = []
+        over: list[TopicPartitionTuple] = []
         for start in sliced(range(0, len(places), _PLACES_PER_STEP)):
             over += self.expired(retention_ms=retention_ms, now=now, among=places[start : start + _PLACES_PER_STEP])
         is_unchanged = before == (self.version, offsets.appends)
         return over, is_unchanged and membership.is_idle and len(over) == len(places)
 
-    def tombstones(self, places: Iterable[Place]) -> list[OffsetRecord]:
+    def tombstones(self, places: Iterable[TopicPartitionTuple]) -> list[OffsetRecord]:
         return [
             OffsetRecord(group_id=self.group_id, topic=topic, partition=partition, value=None)
             for topic, partition in places

@@ -16,7 +16,7 @@ from raftkafka.group.records import CommittedOffset, OffsetRecord
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import NO_TIMESTAMP, PartitionIndex
 
-Place = tuple[str, PartitionIndex]
+TopicPartitionTuple = tuple[str, PartitionIndex]
 """A topic's name and one of its partitions."""
 
 NO_TOPICS: Final[frozenset[str]] = frozenset()
@@ -38,7 +38,7 @@ class CommittedOffsets:
     _on_their_way: _ByTopic[int] = field(default_factory=dict)
     _orphans: _ByTopic[None] = field(default_factory=dict)
     _undecided: _ByTopic[_Held] = field(default_factory=dict)
-    _in_transactions: dict[int, dict[Place, None]] = field(default_factory=dict)
+    _in_transactions: dict[int, dict[TopicPartitionTuple, None]] = field(default_factory=dict)
     _held: int = 0
     _views: int = 0
     _lent: set[str] | None = None
@@ -52,7 +52,7 @@ class CommittedOffsets:
     def __bool__(self) -> bool:
         return bool(self._offsets or self._on_their_way or self._in_transactions or self._orphans)
 
-    def __iter__(self) -> Iterator[tuple[Place, CommittedOffset]]:
+    def __iter__(self) -> Iterator[tuple[TopicPartitionTuple, CommittedOffset]]:
         for topic in sorted(self._offsets):
             rows = self._offsets[topic]
             for partition in sorted(rows):
@@ -86,7 +86,7 @@ class CommittedOffsets:
                 self._lent = None
 
     @property
-    def places(self) -> list[Place]:
+    def places(self) -> list[TopicPartitionTuple]:
         """The partitions of all keys in the log, including those in flight."""
         others = dict.fromkeys(_places(self._on_their_way) + _places(self._undecided) + _places(self._orphans))
         return _places(self._offsets) + [each for each in others if self.get(*each) is None]
@@ -163,7 +163,7 @@ class CommittedOffsets:
         if gone := dict.fromkeys([*committed, *self._undecided.pop(topic, ())]):
             self._orphans.setdefault(topic, {}).update(gone)
 
-    def orphans(self, among: Iterable[Place] | None = None) -> list[Place]:
+    def orphans(self, among: Iterable[TopicPartitionTuple] | None = None) -> list[TopicPartitionTuple]:
         """The orphans that may get their tombstones now: no offset of a new topic is about to replace them."""
         return [
             (topic, partition)
@@ -194,14 +194,14 @@ class CommittedOffsets:
         retention_ms: int,
         since_ms: int = NO_TIMESTAMP,
         spared: frozenset[str] = NO_TOPICS,
-        among: Iterable[Place] | None = None,
-    ) -> list[Place]:
+        among: Iterable[TopicPartitionTuple] | None = None,
+    ) -> list[TopicPartitionTuple]:
         """The offsets whose retention is over, counted from the commit, or from `since_ms` (when the group became
         empty).
 
         `spared` topics are subscribed to: their offsets stay (KIP-211). So do those with a commit in flight.
         """
-        over: list[Place] = []
+        over: list[TopicPartitionTuple] = []
         for topic, partition in _places(self._offsets) if among is None else among:
             if topic in spared or (value := self.get(topic, partition)) is None:
                 continue
@@ -213,7 +213,7 @@ class CommittedOffsets:
         return over
 
 
-def _places(by_topic: _ByTopic[_V]) -> list[Place]:
+def _places(by_topic: _ByTopic[_V]) -> list[TopicPartitionTuple]:
     return [(topic, partition) for topic, rows in by_topic.items() for partition in rows]
 
 

@@ -68,7 +68,7 @@ class BufferPool:
             asyncio.get_running_loop().call_later(SHRINK_EVERY_S, in_slices, self.shrink)
 
     def shrink(self) -> None:
-        """Return to the system what was not needed since the last call. Has marks."""
+        """Return to the system what was not needed since the last call. May pause."""
         del self._spare[: self._unused]
         self._unused = len(self._spare)
         for each in sliced(list(self._borrowers)):

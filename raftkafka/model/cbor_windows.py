@@ -23,7 +23,7 @@ _INLINE_MAX: Final = 23
 
 
 def decode_in_slices(data: bytes | memoryview, *, size_max: int) -> Any:
-    """As `cbor.decode`. Has marks."""
+    """As `cbor.decode`. May pause."""
     if not WINDOW_BYTES < len(data) <= size_max:
         return decode(data, size_max=size_max)
     try:

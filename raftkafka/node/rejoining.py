@@ -189,7 +189,7 @@ class Rejoining:
     # The replicas
 
     def _check(self, before: _Missing, *, is_whole: bool) -> _Missing:
-        """Check all partitions, or only those that were missing before. Has marks."""
+        """Check all partitions, or only those that were missing before. May pause."""
         image, own, now = self._store.image, self._node_id, asyncio.get_running_loop().time()
         keys = [*before.behind, *before.leaderless, *before.faulty]
         rows = image.partitions() if is_whole else ((key, image.partition(key)) for key in keys)

@@ -24,7 +24,7 @@ from raftkafka.record.header import COMPRESSION_MASK, read_header, stamp
 from raftkafka.record.iterate import Record, decode_pairs, decode_records
 from raftkafka.record.rewrite import raw_records, rebuild, section_of
 from raftkafka.transaction import records as transaction_records
-from raftkafka.transaction.transaction import Place, Transaction, TransactionState
+from raftkafka.transaction.transaction import TopicPartitionTuple, Transaction, TransactionState
 
 _UNFINISHED = frozenset({TransactionState.ONGOING, TransactionState.PREPARE_COMMIT, TransactionState.PREPARE_ABORT})
 _ADOPTED_GROUP_KEYS: Final = frozenset({0, 1, 2, 3, 6})
@@ -60,7 +60,7 @@ class UnfinishedTransactions:
         self._sources = {each for each in sources if os.path.basename(each).rpartition("-")[0] == TRANSACTIONS_TOPIC}
         self._partitions = partitions
 
-    def has(self, producer_id: int, place: Place) -> bool:
+    def has(self, producer_id: int, place: TopicPartitionTuple) -> bool:
         """Whether a coordinator will end this Kafka producer's transaction in the partition `place`."""
         return (producer_id, place) in self._places
 
@@ -72,7 +72,7 @@ class UnfinishedTransactions:
         return len({os.path.basename(each) for each in self._sources}) >= max(self._partitions, 1)
 
     @cached_property
-    def _places(self) -> frozenset[tuple[int, Place]]:
+    def _places(self) -> frozenset[tuple[int, TopicPartitionTuple]]:
         return frozenset(
             [
                 (each.producer_id, place)

@@ -15,7 +15,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_TOPIC_ID, TopicId
 from raftkafka.model.source_rights import SourceAcls, SourceQuotas
 
-Place = tuple[str, int]
+TopicPartitionTuple = tuple[str, int]
 """A topic and one of its partitions."""
 
 
@@ -46,7 +46,7 @@ class SourceCluster:
     brokers: Mapping[int, tuple[str, int]]
     topics: Mapping[str, SourceTopic]
 
-    def leader_of(self, place: Place) -> Leader | None:
+    def leader_of(self, place: TopicPartitionTuple) -> Leader | None:
         topic = self.topics.get(place[0])
         leader = topic.leaders[place[1]] if topic is not None and place[1] < len(topic.leaders) else None
         return leader if leader is not None and leader.node_id in self.brokers else None
@@ -67,7 +67,7 @@ class SourceGroup(NamedTuple):
     has_members: bool = False
 
 
-GroupOffsets = dict[Place, tuple[int, str]]
+GroupOffsets = dict[TopicPartitionTuple, tuple[int, str]]
 """Offsets with their metadata."""
 
 AT_THE_END: Final = (1 << 63) - 1
@@ -98,11 +98,11 @@ class FetchStream(Protocol):
     is_throttled: bool
     """Whether the last response has asked for a pause, because of a quota."""
 
-    def want(self, place: Place, wanted: Wanted) -> None: ...
+    def want(self, place: TopicPartitionTuple, wanted: Wanted) -> None: ...
 
-    def forget(self, place: Place) -> None: ...
+    def forget(self, place: TopicPartitionTuple) -> None: ...
 
-    async def fetch(self, *, max_wait_ms: int, max_bytes: int) -> dict[Place, Received]:
+    async def fetch(self, *, max_wait_ms: int, max_bytes: int) -> dict[TopicPartitionTuple, Received]:
         """The records are writable, and valid until the next call. The stream must not be changed during a call."""
         ...
 
@@ -121,12 +121,17 @@ class Source(Protocol):
         ...
 
     async def offsets(
-        self, cluster: SourceCluster, places: Collection[Place], timestamp: int, *, read_committed: bool = False
-    ) -> dict[Place, int | ApiError]: ...
+        self,
+        cluster: SourceCluster,
+        places: Collection[TopicPartitionTuple],
+        timestamp: int,
+        *,
+        read_committed: bool = False,
+    ) -> dict[TopicPartitionTuple, int | ApiError]: ...
 
     async def first_batches(
-        self, cluster: SourceCluster, offsets: Mapping[Place, tuple[int, int]]
-    ) -> dict[Place, FirstBatch | ApiError | None]:
+        self, cluster: SourceCluster, offsets: Mapping[TopicPartitionTuple, tuple[int, int]]
+    ) -> dict[TopicPartitionTuple, FirstBatch | ApiError | None]:
         """For each offset and expected size, the batch that a fetch there returns first, if it returns any."""
         ...
 
@@ -156,7 +161,7 @@ class Source(Protocol):
 
     async def quotas(self, follower: str, *, node_id: int | None = None) -> SourceQuotas: ...
 
-    async def log_sizes(self, node_id: int) -> dict[Place, int]:
+    async def log_sizes(self, node_id: int) -> dict[TopicPartitionTuple, int]:
         """The bytes of each replica on this broker's own disks."""
         ...
 

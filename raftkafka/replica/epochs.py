@@ -135,7 +135,7 @@ class EpochHistory:
 
     @classmethod
     def decode(cls, content: bytes) -> EpochHistory:
-        """The history written by `encode`. Has marks.
+        """The history written by `encode`. May pause.
 
         Raises:
             CorruptionError: the file is malformed or not in ascending order.

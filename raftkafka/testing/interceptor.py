@@ -15,7 +15,7 @@ from raftkafka.broker.requests.plain_writes import FailedRows
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.broker.shares.share_partition import SharePartition
-from raftkafka.listeners.clients.surroundings import Dispatch
+from raftkafka.listeners.clients.context import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.groups import FindCoordinator

@@ -14,7 +14,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_PRODUCER_ID, NO_TIMESTAMP, ProducerId, TimestampMs
-from raftkafka.transaction.transaction import Place, Transaction, TransactionState
+from raftkafka.transaction.transaction import TopicPartitionTuple, Transaction, TransactionState
 
 EPOCH_MAX: Final = (1 << 15) - 2
 """After this epoch the producer gets a new id. The highest int16 is reserved for fencing the producer."""
@@ -110,7 +110,7 @@ def add(
     *,
     producer_id: int,
     epoch: int,
-    partitions: frozenset[Place],
+    partitions: frozenset[TopicPartitionTuple],
     now_ms: TimestampMs,
     client_version: int = 0,
 ) -> Decision:
@@ -133,7 +133,9 @@ def add(
     return Decision(store=begun)
 
 
-def verify(known: Transaction | None, *, producer_id: int, epoch: int, partitions: frozenset[Place]) -> ErrorCode:
+def verify(
+    known: Transaction | None, *, producer_id: int, epoch: int, partitions: frozenset[TopicPartitionTuple]
+) -> ErrorCode:
     """Whether the producer may write there now: its transaction is open and has these partitions (KIP-890)."""
     refusal = _why_not(known, producer_id, epoch)
     if known is None or refusal is not _E.NONE:

@@ -13,7 +13,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_PRODUCER_ID, PartitionIndex, ProducerId, TimestampMs
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer
 from raftkafka.model.slices import sliced
-from raftkafka.transaction.transaction import Place, Transaction, TransactionState, by_topic
+from raftkafka.transaction.transaction import TopicPartitionTuple, Transaction, TransactionState, by_topic
 
 KEY_VERSION: Final = 0
 VALUE_VERSION: Final = 1
@@ -97,7 +97,7 @@ def _decode_value(transactional_id: str, raw: bytes) -> Transaction:
         known = TransactionState(state)
     except ValueError:
         raise ProtocolError(f"unknown transaction state {state}") from None
-    partitions: set[Place] = set()
+    partitions: set[TopicPartitionTuple] = set()
     for _ in sliced(range(reader.nullable_count(_TOPIC_MIN_BYTES) or 0)):
         topic = reader.string()
         partitions |= {(topic, PartitionIndex(each)) for each in reader.int32s()}

@@ -14,11 +14,11 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_PRODUCER_ID, NO_TIMESTAMP, PartitionIndex, ProducerId, TimestampMs
 from raftkafka.model.slices import sliced
 
-Place = tuple[str, PartitionIndex]
+TopicPartitionTuple = tuple[str, PartitionIndex]
 """A topic's name and one of its partitions."""
 
 
-def by_topic(places: Iterable[Place]) -> list[tuple[str, tuple[PartitionIndex, ...]]]:
+def by_topic(places: Iterable[TopicPartitionTuple]) -> list[tuple[str, tuple[PartitionIndex, ...]]]:
     """The topics with their partitions, both sorted. May pause."""
     topics: dict[str, list[PartitionIndex]] = {}
     for topic, partition in sliced(places):
@@ -63,7 +63,7 @@ class Transaction:
     client_version: int = 0
     timeout_ms: int
     state: TransactionState = TransactionState.EMPTY
-    partitions: frozenset[Place] = frozenset()
+    partitions: frozenset[TopicPartitionTuple] = frozenset()
     started_ms: TimestampMs = NO_TIMESTAMP
     updated_ms: TimestampMs
 

@@ -12,7 +12,7 @@ JAVA: Final = java("4.4.0", "Workers")
 FRANZ_GO: Final = compiled("franz-go", "workers")
 CLIENTS: Final = (LIBRDKAFKA, JAVA, FRANZ_GO)
 
-Place = tuple[str, int]
+TopicPartitionTuple = tuple[str, int]
 """A record: its partition, written `TOPIC:NUMBER`, and its offset."""
 
 
@@ -32,8 +32,8 @@ class WorkLedger:
     """
 
     def __init__(self) -> None:
-        self.deliveries: dict[Place, list[Delivery]] = defaultdict(list)
-        self.confirmed: dict[Place, int] = {}
+        self.deliveries: dict[TopicPartitionTuple, list[Delivery]] = defaultdict(list)
+        self.confirmed: dict[TopicPartitionTuple, int] = {}
         """For each record, the number of the line that first confirmed its acceptance or rejection."""
         self.answers: dict[str, str] = {}
         self.running: set[str] = set()
@@ -67,9 +67,9 @@ class WorkLedger:
             case _:
                 assert event in ("confirmed", "warning"), line
 
-    def given_to(self, worker: str) -> set[Place]:
+    def given_to(self, worker: str) -> set[TopicPartitionTuple]:
         return {place for place, found in self.deliveries.items() if any(each.worker == worker for each in found)}
 
-    def accepted(self) -> set[Place]:
+    def accepted(self) -> set[TopicPartitionTuple]:
         """This includes acceptances whose confirmation was lost with a node or a worker."""
         return {place for place, found in self.deliveries.items() if any(each.verdict == "accept" for each in found)}

@@ -12,9 +12,9 @@ from dataclasses import replace
 from typing import Any
 
 from raftkafka.adapters.peers import patient_timeout
-from raftkafka.adapters.raft.backoff import Backoff
 from raftkafka.adapters.raft.core import RaftCore
 from raftkafka.adapters.raft.patience import Patience
+from raftkafka.adapters.raft.stall_allowance import StallAllowance
 from raftkafka.broker.controller.heartbeats import Heartbeats
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.fetch import request as fetch_request
@@ -512,7 +512,7 @@ def take_a_lost_log_for_a_new_one() -> Bug:
 def take_slow_for_dead() -> Iterator[None]:
     """Timeouts do not back off, and a node counts its own stalls as the silence of its peers."""
     with (
-        _replaced(Backoff, "slack_s", lambda _: lambda self, now: 0.0),
+        _replaced(StallAllowance, "slack_s", lambda _: lambda self, now: 0.0),
         _replaced(Patience, "take_missed_s", lambda _: lambda self, now: 0.0),
         _replaced(patient_timeout, "LATE_S", lambda _: float("inf")),
     ):

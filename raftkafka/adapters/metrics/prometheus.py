@@ -73,7 +73,7 @@ class PrometheusProbe:
         self._task_failures[kind] += 1
 
     def expose(self) -> bytes:
-        """Prometheus' text format, version 0.0.4. Has marks. The gauges are read once."""
+        """Prometheus' text format, version 0.0.4. May pause. The gauges are read once."""
         return b"".join([lines.encode() for lines in sliced(self._families())])
 
     # Data for the console's charts

@@ -21,7 +21,7 @@ from raftkafka.adapters.raft.library import COMMAND_NO_OP, COMMAND_REGULAR, chec
 from raftkafka.adapters.raft.messages import COMMAND_MAX_BYTES, Message, PreVoteRequest, VoteRequest, VotersHint
 from raftkafka.adapters.raft.moves import Moves
 from raftkafka.adapters.raft.network import Network
-from raftkafka.adapters.raft.parts import Parts, Surroundings
+from raftkafka.adapters.raft.parts import Parts, RaftContext
 from raftkafka.adapters.raft.patience import Patience
 from raftkafka.adapters.raft.proposals import Proposals
 from raftkafka.adapters.raft.pysyncobj_fixes import Fixes
@@ -121,7 +121,7 @@ class RaftConsensus:
             history=history or OwnHistory(), landmarks_in=landmarks_in, network=self._network, quorum=self._quorum
         )
         self._new_directory_id = random.getrandbits(128).to_bytes(16)
-        self._surroundings = Surroundings(
+        self._surroundings = RaftContext(
             node_id=node_id,
             quorum=self._quorum,
             settings=settings,

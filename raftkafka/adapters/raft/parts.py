@@ -41,7 +41,7 @@ SNAPSHOT_INTERVAL_S: Final = 3_600
 
 
 @frozen
-class Surroundings:
+class RaftContext:
     """The dependencies of a voter. `on_failure` stops it; `after_turn` is called after each turn of the library."""
 
     node_id: NodeId
@@ -73,7 +73,7 @@ class Parts:
     driver: Driver | None = None
 
     @classmethod
-    async def load(cls, given: Surroundings) -> Parts:
+    async def load(cls, given: RaftContext) -> Parts:
         """Raises StartupError for files that are damaged or do not belong together, StorageError for a failing disk."""
         parts = cls()
         failures: list[BaseException] = []
@@ -119,7 +119,7 @@ class Parts:
         parts._make_driver(given, on_failure)
         return parts
 
-    def _make_core(self, given: Surroundings, *, commit_index: int) -> None:
+    def _make_core(self, given: RaftContext, *, commit_index: int) -> None:
         loop = asyncio.get_running_loop()
         self.transport = RaftTransport(
             network=given.network,
@@ -169,7 +169,7 @@ class Parts:
             # A single voter elects itself immediately.
             self.core.set_election_deadline(loop.time() - 1)
 
-    def _make_driver(self, given: Surroundings, on_failure: Callable[[BaseException], None]) -> None:
+    def _make_driver(self, given: RaftContext, on_failure: Callable[[BaseException], None]) -> None:
         def journal_hangs() -> bool:
             # The logs usually share the device, and show a hang first. The journal need not wait for a second timeout.
             return given.any_disk_hangs() and self.journal.is_late
@@ -200,7 +200,7 @@ class Parts:
             self.driver.kick()
 
 
-def _configuration(given: Surroundings, journal: LibraryJournal) -> SyncObjConf:
+def _configuration(given: RaftContext, journal: LibraryJournal) -> SyncObjConf:
     settings = given.settings
     if not 3 * settings.raft_heartbeat_ms < settings.election_timeout_min_ms < settings.election_timeout_max_ms:
         raise StartupError(

@@ -10,7 +10,7 @@ import math
 from collections import defaultdict
 from collections.abc import Collection
 
-from raftkafka.adapters.raft.backoff import Backoff
+from raftkafka.adapters.raft.stall_allowance import StallAllowance
 from raftkafka.model.ids import NodeId
 
 
@@ -19,8 +19,8 @@ class Patience:
 
     def __init__(self, *, stall_min_s: float) -> None:
         self._stall_min_s = stall_min_s
-        self._own = Backoff(stall_min_s=stall_min_s)
-        self._peers: defaultdict[NodeId, Backoff] = defaultdict(lambda: Backoff(stall_min_s=stall_min_s))
+        self._own = StallAllowance(stall_min_s=stall_min_s)
+        self._peers: defaultdict[NodeId, StallAllowance] = defaultdict(lambda: StallAllowance(stall_min_s=stall_min_s))
         self._due: dict[NodeId, float] = {}
         self._own_due = math.inf
         self._missed_s = 0.0

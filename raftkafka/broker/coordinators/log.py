@@ -209,7 +209,7 @@ class CoordinatorLog(Generic[R]):
 
 
 def feed_batches(records: bytes, into: Loaded) -> None:
-    """Has marks. The caller has verified the batches."""
+    """May pause. The caller has verified the batches."""
     for position, header in sliced(iter_headers(records)):
         try:
             if header.is_control:

@@ -20,7 +20,7 @@ from raftkafka.broker.coordinators.timers import awaited
 from raftkafka.broker.groups.journal import Journal
 from raftkafka.group.effects import GroupState, Now
 from raftkafka.group.group import Group
-from raftkafka.group.offsets import Place
+from raftkafka.group.offsets import TopicPartitionTuple
 from raftkafka.group.records import GroupLogRecord, OffsetRecord, topic_tombstone
 from raftkafka.group.table import GroupTable
 from raftkafka.model.api.committed_offsets import OffsetDelete, OffsetDeleteResponse
@@ -201,7 +201,9 @@ class OffsetWriter:
         for group in sliced(groups):
             self._remove(group, group.offsets.orphans(), group.offsets.orphans)
 
-    def _remove(self, group: Group, places: list[Place], still_due: Callable[..., list[Place]]) -> None:
+    def _remove(
+        self, group: Group, places: list[TopicPartitionTuple], still_due: Callable[..., list[TopicPartitionTuple]]
+    ) -> None:
         """Write tombstones that do not depend on each other. `still_due(among=...)` checks them again after a pause."""
         for start in sliced(range(0, len(places), RECORDS_PER_BATCH)):
             if self._closed or group not in self._groups or group.membership.state is GroupState.DEAD:

@@ -16,7 +16,7 @@ from raftkafka.model.refusals import added_partitions
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.transaction.decide import next_producer
-from raftkafka.transaction.transaction import Place
+from raftkafka.transaction.transaction import TopicPartitionTuple
 
 _NONE = ErrorCode.NONE
 
@@ -42,11 +42,13 @@ class TransactionsHandler:
         missing = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         return await in_slices(added_partitions, request, lambda *place: missing if place in unknown else code)
 
-    def _places(self, request: api.AddPartitionsToTxn) -> tuple[frozenset[Place], set[Place]]:
+    def _places(
+        self, request: api.AddPartitionsToTxn
+    ) -> tuple[frozenset[TopicPartitionTuple], set[TopicPartitionTuple]]:
         """The partitions of the request, and those among them that do not exist."""
         image = self._store.image
-        wanted: set[Place] = set()
-        unknown: set[Place] = set()
+        wanted: set[TopicPartitionTuple] = set()
+        unknown: set[TopicPartitionTuple] = set()
         for topic in sliced(request.topics):
             known = image.topic_by_name(topic.name)
             for each in sliced(topic.partitions):

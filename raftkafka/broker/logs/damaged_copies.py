@@ -74,7 +74,7 @@ class DamagedCopies:
                 await in_slices(self._opened.directory.remove, copy.path)
 
     def _take_next(self) -> _Copy | None:
-        """A copy that must go and may go. Has marks."""
+        """A copy that must go and may go. May pause."""
         opened, needed_bytes, chosen = self._opened, 0, None
         for key, copy in sliced(list(self._copies.items())):
             partition = opened.partitions.get(key)

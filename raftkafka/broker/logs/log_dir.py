@@ -193,7 +193,7 @@ class OpenLogDir:
         self.leaving -= 1
 
     def online(self) -> Iterator[Partition]:
-        """The partitions that are online when their turn comes. Has marks."""
+        """The partitions that are online when their turn comes. May pause."""
         return (each for each in sliced(list(self.partitions.values())) if each.offline is None and self.holds(each))
 
     def _close_logs(self) -> None:
@@ -283,7 +283,7 @@ class OpenLogDir:
             return DiskRoom(0, 0, self._summed[1])
 
     def statistics(self) -> LogDirectoryStatistics:
-        """Has marks."""
+        """May pause."""
         free = capacity = None
         # A device that has failed may not even answer.
         if self.failed is None:

@@ -564,7 +564,7 @@ class LogDirs:
                 _log.info("%s: %d old segments deleted, starts at %d", partition, gone, partition.log.log_start_offset)
 
     def contents(self) -> list[tuple[LogDirectoryStatistics, tuple[Partition, ...]]]:
-        """Each directory with its partitions. Has marks."""
+        """Each directory with its partitions. May pause."""
         opened = [(each.statistics(), tuple(each.partitions.values())) for each in self._dirs]
         return [*opened, *((_offline(path), ()) for path in self._unusable)]
 

@@ -36,7 +36,7 @@ class Kept(Protocol):
     directories: list[str]
 
     def garbage(self, candidates: Sequence[str]) -> list[str]:
-        """Those of the backup's own objects that no point needs. Has marks."""
+        """Those of the backup's own objects that no point needs. May pause."""
         ...
 
     def heads(self, key: TopicIdPartition) -> list[Head]:

@@ -71,7 +71,7 @@ class IsrProposer:
         return self._is_eligible(node_id) and not partition.follower_starts.is_behind(node_id, start)
 
     def sweep(self, partitions: Iterable[Partition]) -> None:
-        """Look for followers that have fallen behind; called every half `replica.lag.time.max.ms`. Has marks."""
+        """Look for followers that have fallen behind; called every half `replica.lag.time.max.ms`. May pause."""
         for partition in sliced(partitions):
             self.consider(partition)
 

@@ -15,7 +15,7 @@ from raftkafka.broker.fetch.records import ON_LOOP_BYTES
 from raftkafka.broker.partitions.either_tier import aborted_in
 from raftkafka.broker.shares.batches import Batches
 from raftkafka.broker.shares.gaps import pass_over
-from raftkafka.broker.shares.share_partition import SharePartition, Surroundings
+from raftkafka.broker.shares.share_partition import ShareContext, SharePartition
 from raftkafka.model.api.share_fetch import BATCH_OPTIMIZED, RESERVE, ShareFetch
 from raftkafka.model.errors import ApiError
 from raftkafka.model.frozen import mutable
@@ -62,7 +62,7 @@ class ShareReader:
         self,
         request: ShareFetch,
         reservation: Reservation,
-        surroundings: Surroundings,
+        surroundings: ShareContext,
         takes_suspects: Callable[[], bool],
     ) -> None:
         self._takes_suspects = takes_suspects

@@ -57,7 +57,7 @@ class Oldest(NamedTuple):
 
 
 @mutable
-class Surroundings:
+class ShareContext:
     """What all share-partitions of a node have in common. A test cluster moves their time forward with `skew_s`, and
     follows their records with `watch`.
     """
@@ -94,7 +94,7 @@ class SharePartition:
     """
 
     def __init__(
-        self, group_id: GroupId, partition: Partition, surroundings: Surroundings, *, is_queue: bool = True
+        self, group_id: GroupId, partition: Partition, surroundings: ShareContext, *, is_queue: bool = True
     ) -> None:
         self.group_id = group_id
         self.partition = partition

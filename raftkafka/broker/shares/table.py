@@ -18,7 +18,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.shares.letters import DeadLetters, keeps_redrive_progress
 from raftkafka.broker.shares.outcomes import Outcomes
-from raftkafka.broker.shares.share_partition import SharePartition, Surroundings, name_of
+from raftkafka.broker.shares.share_partition import ShareContext, SharePartition, name_of
 from raftkafka.broker.shares.state_exchange import StateLink
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
@@ -49,7 +49,7 @@ class ShareTable:
         self._by_name: dict[str, SharePartition] = {}
         self._rounds = 0
         self._configs = store.image.group_configs
-        self.surroundings = Surroundings(
+        self.surroundings = ShareContext(
             link=link,
             clock=clock,
             timers=Timers(self._time_is_up),

@@ -33,7 +33,7 @@ from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 from raftkafka.record.markers import Marker
-from raftkafka.transaction.transaction import Place, Transaction, TransactionState, by_topic
+from raftkafka.transaction.transaction import TopicPartitionTuple, Transaction, TransactionState, by_topic
 
 RETRY_S: Final = 0.05
 WAKES_MAX: Final = 50
@@ -164,7 +164,7 @@ class MarkerSender:
     ) -> None:
         """Returns when every partition has its marker, or does not exist any more. `number`: see `TxnMarker`."""
         left = set(transaction.partitions)
-        reported: set[Place] = set()
+        reported: set[TopicPartitionTuple] = set()
         while left:
             sent = []
             for leader, rows in (await in_slices(self._leaders, left)).items():
@@ -197,9 +197,11 @@ class MarkerSender:
                 finally:
                     self._retrying -= 1
 
-    def _leaders(self, left: set[Place]) -> dict[NodeId, list[tuple[Place, MarkedPartition]]]:
+    def _leaders(
+        self, left: set[TopicPartitionTuple]
+    ) -> dict[NodeId, list[tuple[TopicPartitionTuple, MarkedPartition]]]:
         """Group the partitions by leader, and remove deleted ones from `left`."""
-        leaders: dict[NodeId, list[tuple[Place, MarkedPartition]]] = {}
+        leaders: dict[NodeId, list[tuple[TopicPartitionTuple, MarkedPartition]]] = {}
         for place in sliced((name, each) for name, partitions in by_topic(left) for each in partitions):
             topic = self._store.image.topic_by_name(place[0])
             if topic is None or place[1] >= len(topic.partitions):

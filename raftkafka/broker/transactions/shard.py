@@ -33,7 +33,7 @@ from raftkafka.transaction import decide
 from raftkafka.transaction.decide import Decision
 from raftkafka.transaction.loading import LoadedTransactions
 from raftkafka.transaction.records import TransactionRecord
-from raftkafka.transaction.transaction import Place, Transaction, TransactionState
+from raftkafka.transaction.transaction import TopicPartitionTuple, Transaction, TransactionState
 
 _log = logging.getLogger("raftkafka.transactions")
 _NONE: Final = ErrorCode.NONE
@@ -152,7 +152,7 @@ class TransactionShard:
             ),
         )
 
-    async def add(self, request: AddPartitionsToTxn, partitions: frozenset[Place]) -> ErrorCode:
+    async def add(self, request: AddPartitionsToTxn, partitions: frozenset[TopicPartitionTuple]) -> ErrorCode:
         code, _ = await self._decide(
             request.transactional_id,
             lambda known, _: decide.add(
@@ -166,7 +166,7 @@ class TransactionShard:
         )
         return code
 
-    async def verify(self, request: AddPartitionsToTxn, partitions: frozenset[Place]) -> ErrorCode:
+    async def verify(self, request: AddPartitionsToTxn, partitions: frozenset[TopicPartitionTuple]) -> ErrorCode:
         code, _ = await self._decide(
             request.transactional_id,
             lambda known, _: Decision(

@@ -22,7 +22,7 @@ from raftkafka.model.ids import NO_PRODUCER_ID, NodeId, ProducerId
 from raftkafka.model.shape import STRING_MAX_CHARS
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.peer import Peers, PeerUnavailableError
-from raftkafka.transaction.transaction import Place, by_topic
+from raftkafka.transaction.transaction import TopicPartitionTuple, by_topic
 
 ATTEMPTS_MAX: Final = 3
 PURPOSE: Final = "transactions"
@@ -124,7 +124,7 @@ def _allow(before: dict[Partition, object], producer: tuple[int, int]) -> bool:
 
 def _request(
     partitions: Sequence[Partition], transactional_id: str, producer: tuple[int, int], *, adds: bool
-) -> tuple[AddPartitionsToTxn, frozenset[Place]]:
+) -> tuple[AddPartitionsToTxn, frozenset[TopicPartitionTuple]]:
     places = frozenset([(each.topic, each.topic_partition.partition) for each in sliced_rows(partitions)])
     request = AddPartitionsToTxn(
         transactional_id=transactional_id,

@@ -18,7 +18,7 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.types import NotReachableError
 from raftkafka.model.api import Request
 from raftkafka.model.api.groups import KEY_TYPE_TRANSACTION, FindCoordinator, FindCoordinatorResponse
-from raftkafka.model.api.groups import Coordinator as Place
+from raftkafka.model.api.groups import Coordinator as TopicPartitionTuple
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.ids import NodeId
@@ -175,7 +175,7 @@ class KeyCoordinator:
         response = await self._router.ask_any(request, timeout_s=self._request_timeout_s)
         if not isinstance(response, FindCoordinatorResponse) or len(response.coordinators) != 1:
             raise ProtocolError("unexpected response to FindCoordinator")
-        place: Place = response.coordinators[0]
+        place: TopicPartitionTuple = response.coordinators[0]
         if place.error_code is not ErrorCode.NONE:
             raise ApiError(place.error_code, place.error_message or self._name)
         if place.node_id not in self._router.view.brokers:

@@ -10,7 +10,7 @@ from raftkafka.client.source.connection import BrokerConnection, Runs
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, TopicId
 from raftkafka.model.slices import sliced
-from raftkafka.ports.source import Place, Received, Wanted
+from raftkafka.ports.source import Received, TopicPartitionTuple, Wanted
 from raftkafka.replica.fetch_session import next_epoch
 from raftkafka.wire.kafka import client as wire
 
@@ -28,23 +28,23 @@ class SessionStream:
         self.is_throttled = False
         self._connection = connection
         self._run = run
-        self._rows: dict[Place, Wanted] = {}
-        self._changed: dict[Place, Wanted] = {}
-        self._forgotten: dict[Place, Wanted] = {}
+        self._rows: dict[TopicPartitionTuple, Wanted] = {}
+        self._changed: dict[TopicPartitionTuple, Wanted] = {}
+        self._forgotten: dict[TopicPartitionTuple, Wanted] = {}
         self._names: dict[TopicId, str] = {}
         self._without_id = 0
         self._session_id = self._epoch = 0
         self._api = wire.FETCH
         self._fetches = 0
 
-    def want(self, place: Place, wanted: Wanted) -> None:
+    def want(self, place: TopicPartitionTuple, wanted: Wanted) -> None:
         # A broker serves a full request in its order, so a partition that has just been served goes last.
         before = self._rows.pop(place, None)
         self._without_id += (wanted.topic_id == NO_TOPIC_ID) - (before is not None and before.topic_id == NO_TOPIC_ID)
         self._rows[place] = self._changed[place] = wanted
         self._names[wanted.topic_id] = place[0]
 
-    def forget(self, place: Place) -> None:
+    def forget(self, place: TopicPartitionTuple) -> None:
         if (before := self._rows.pop(place, None)) is not None:
             self._without_id -= before.topic_id == NO_TOPIC_ID
             self._changed.pop(place, None)
@@ -52,7 +52,7 @@ class SessionStream:
             if not self._rows:
                 self._epoch = self._fetches = 0  # the next request is a full one, which the broker serves in its order
 
-    async def fetch(self, *, max_wait_ms: int, max_bytes: int) -> dict[Place, Received]:
+    async def fetch(self, *, max_wait_ms: int, max_bytes: int) -> dict[TopicPartitionTuple, Received]:
         # With ids, a topic that was created again cannot pass for the old one.
         by_id = not self._without_id and await self._connection.serves(wire.FETCH_BY_ID)
         api = wire.FETCH_BY_ID if by_id else wire.FETCH
@@ -99,7 +99,7 @@ class SessionStream:
         self._connection.close()
 
 
-def fetch_topics(rows: Mapping[Place, Wanted]) -> list[wire.Message]:
+def fetch_topics(rows: Mapping[TopicPartitionTuple, Wanted]) -> list[wire.Message]:
     """The topics of a Fetch request, with the partitions in the order of `rows`."""
     topics: list[wire.Message] = []
     for (name, index), each in sliced(rows.items()):
@@ -116,7 +116,7 @@ def fetch_topics(rows: Mapping[Place, Wanted]) -> list[wire.Message]:
     return topics
 
 
-def received(response: wire.Message, names: Mapping[TopicId, str]) -> dict[Place, Received]:
+def received(response: wire.Message, names: Mapping[TopicId, str]) -> dict[TopicPartitionTuple, Received]:
     """The partitions of a Fetch response. `names` are needed if it has topic ids."""
     found = {}
     for topic in response["topics"]:

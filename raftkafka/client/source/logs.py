@@ -14,7 +14,7 @@ from raftkafka.client.source.fetching import SessionStream, fetch_topics, receiv
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.ports.source import FirstBatch, Place, Received, SourceCluster, Wanted
+from raftkafka.ports.source import FirstBatch, Received, SourceCluster, TopicPartitionTuple, Wanted
 from raftkafka.record.fetched import first_header
 from raftkafka.replica.read_size import ReadSize
 from raftkafka.wire.kafka import client as wire
@@ -27,8 +27,8 @@ EMPTY_PATIENCE_S: Final = 2.0
 EMPTY_PAUSE_S: Final = 0.05
 
 _T = TypeVar("_T")
-_Epochs = dict[Place, int]
-_Firsts = dict[Place, FirstBatch | ApiError | None]
+_Epochs = dict[TopicPartitionTuple, int]
+_Firsts = dict[TopicPartitionTuple, FirstBatch | ApiError | None]
 
 
 class Logs(Brokers):
@@ -43,9 +43,14 @@ class Logs(Brokers):
         return SessionStream(connection, self._options.run)
 
     async def offsets(
-        self, cluster: SourceCluster, places: Collection[Place], timestamp: int, *, read_committed: bool = False
-    ) -> dict[Place, int | ApiError]:
-        async def ask(leader: BrokerConnection, epochs: _Epochs) -> dict[Place, int | ApiError]:
+        self,
+        cluster: SourceCluster,
+        places: Collection[TopicPartitionTuple],
+        timestamp: int,
+        *,
+        read_committed: bool = False,
+    ) -> dict[TopicPartitionTuple, int | ApiError]:
+        async def ask(leader: BrokerConnection, epochs: _Epochs) -> dict[TopicPartitionTuple, int | ApiError]:
             topics = await self._options.run(partial(_offset_topics, epochs, timestamp))
             response = await leader.request(
                 wire.LIST_OFFSETS, replica_id=-1, isolation_level=int(read_committed), topics=topics
@@ -55,7 +60,7 @@ class Logs(Brokers):
         return await self._of_leaders(cluster, places, ask)
 
     async def fetch(
-        self, cluster: SourceCluster, place: Place, offset: int, *, max_bytes: int, read_committed: bool
+        self, cluster: SourceCluster, place: TopicPartitionTuple, offset: int, *, max_bytes: int, read_committed: bool
     ) -> Received | ApiError:
         """One fetch of one partition, which waits briefly for records. If it gets none of those that exist, the next
         ones ask for less.
@@ -63,7 +68,7 @@ class Logs(Brokers):
         size, now = self._read_size, asyncio.get_running_loop().time
         max_bytes = min(max_bytes, size.bytes)
 
-        async def ask(leader: BrokerConnection, epochs: _Epochs) -> dict[Place, Received | ApiError]:
+        async def ask(leader: BrokerConnection, epochs: _Epochs) -> dict[TopicPartitionTuple, Received | ApiError]:
             rows = {place: Wanted(NO_TOPIC_ID, epochs[place], offset, max_bytes)}
             return await self._fetch(leader, rows, max_wait_ms=WAIT_MS, isolation_level=int(read_committed))
 
@@ -75,8 +80,8 @@ class Logs(Brokers):
         return found
 
     async def first_batches(
-        self, cluster: SourceCluster, offsets: Mapping[Place, tuple[int, int]]
-    ) -> dict[Place, FirstBatch | ApiError | None]:
+        self, cluster: SourceCluster, offsets: Mapping[TopicPartitionTuple, tuple[int, int]]
+    ) -> dict[TopicPartitionTuple, FirstBatch | ApiError | None]:
         async def ask(leader: BrokerConnection, epochs: _Epochs) -> _Firsts:
             found: _Firsts = {}
             left = await self._options.run(partial(_wanted, epochs, offsets))
@@ -88,7 +93,7 @@ class Logs(Brokers):
 
         return await self._of_leaders(cluster, offsets, ask, for_records=True)
 
-    async def _first_singly(self, leader: BrokerConnection, left: dict[Place, Wanted]) -> _Firsts:
+    async def _first_singly(self, leader: BrokerConnection, left: dict[TopicPartitionTuple, Wanted]) -> _Firsts:
         """Read the partitions that have records but have returned none. A slow store delivers small reads best."""
         found: _Firsts = {}
         now = asyncio.get_running_loop().time
@@ -103,14 +108,16 @@ class Logs(Brokers):
                 await sleep(EMPTY_PAUSE_S)
         return found | {place: _unread(place, each.offset) for place, each in left.items()}
 
-    async def _first_of(self, leader: BrokerConnection, rows: Mapping[Place, Wanted], *, max_wait_ms: int) -> _Firsts:
+    async def _first_of(
+        self, leader: BrokerConnection, rows: Mapping[TopicPartitionTuple, Wanted], *, max_wait_ms: int
+    ) -> _Firsts:
         while not (answers := await self._fetch(leader, rows, max_wait_ms=max_wait_ms)):
             pass  # throttled: the connection waits
         return await self._options.run(partial(_first_batches, answers, rows))
 
     async def _fetch(
-        self, leader: BrokerConnection, rows: Mapping[Place, Wanted], **fields: int
-    ) -> dict[Place, Received | ApiError]:
+        self, leader: BrokerConnection, rows: Mapping[TopicPartitionTuple, Wanted], **fields: int
+    ) -> dict[TopicPartitionTuple, Received | ApiError]:
         topics = await self._options.run(partial(fetch_topics, rows))
         response = await leader.request(wire.FETCH, topics=topics, min_bytes=1, max_bytes=RESPONSE_BYTES, **fields)
         found = await self._options.run(partial(_fetched, response, rows))
@@ -121,13 +128,13 @@ class Logs(Brokers):
     async def _of_leaders(
         self,
         cluster: SourceCluster,
-        places: Iterable[Place],
-        ask: Callable[[BrokerConnection, _Epochs], Awaitable[Mapping[Place, _T | ApiError]]],
+        places: Iterable[TopicPartitionTuple],
+        ask: Callable[[BrokerConnection, _Epochs], Awaitable[Mapping[TopicPartitionTuple, _T | ApiError]]],
         *,
         for_records: bool = False,
-    ) -> dict[Place, _T | ApiError]:
+    ) -> dict[TopicPartitionTuple, _T | ApiError]:
         """Ask all leaders at once. The result has every place."""
-        found: dict[Place, _T | ApiError] = {}
+        found: dict[TopicPartitionTuple, _T | ApiError] = {}
         by_leader: dict[int, _Epochs] = {}
 
         def sort() -> None:
@@ -152,7 +159,7 @@ class Logs(Brokers):
         return found
 
 
-def _refusal(place: Place, code: ErrorCode) -> ApiError:
+def _refusal(place: TopicPartitionTuple, code: ErrorCode) -> ApiError:
     return ApiError(code, f"cannot read {place[0]}-{place[1]}")
 
 
@@ -163,8 +170,8 @@ def _offset_topics(epochs: _Epochs, timestamp: int) -> list[wire.Message]:
     return [{"name": name, "partitions": rows} for name, rows in topics.items()]
 
 
-def _listed(response: wire.Message) -> dict[Place, int | ApiError]:
-    found: dict[Place, int | ApiError] = {}
+def _listed(response: wire.Message) -> dict[TopicPartitionTuple, int | ApiError]:
+    found: dict[TopicPartitionTuple, int | ApiError] = {}
     for topic in sliced(response["topics"]):
         for each in sliced_rows(topic["partitions"]):
             place = topic["name"], each["partition"]
@@ -172,11 +179,15 @@ def _listed(response: wire.Message) -> dict[Place, int | ApiError]:
     return found
 
 
-def _wanted(epochs: _Epochs, offsets: Mapping[Place, tuple[int, int]]) -> dict[Place, Wanted]:
+def _wanted(
+    epochs: _Epochs, offsets: Mapping[TopicPartitionTuple, tuple[int, int]]
+) -> dict[TopicPartitionTuple, Wanted]:
     return {place: Wanted(NO_TOPIC_ID, epoch, *offsets[place]) for place, epoch in sliced(epochs.items())}
 
 
-def _fetched(response: wire.Message, asked: Collection[Place]) -> dict[Place, Received | ApiError]:
+def _fetched(
+    response: wire.Message, asked: Collection[TopicPartitionTuple]
+) -> dict[TopicPartitionTuple, Received | ApiError]:
     return {
         place: _refusal(place, each.error_code) if each.error_code else each
         for place, each in sliced(received(response, {}).items())
@@ -184,12 +195,14 @@ def _fetched(response: wire.Message, asked: Collection[Place]) -> dict[Place, Re
     }
 
 
-def _unread(place: Place, offset: int) -> ApiError:
+def _unread(place: TopicPartitionTuple, offset: int) -> ApiError:
     text = f"{place[0]}-{place[1]} returns no records at offset {offset}; if it has tiered storage, check that store"
     return ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, text)
 
 
-def _first_batches(answers: Mapping[Place, Received | ApiError], asked: Mapping[Place, Wanted]) -> _Firsts:
+def _first_batches(
+    answers: Mapping[TopicPartitionTuple, Received | ApiError], asked: Mapping[TopicPartitionTuple, Wanted]
+) -> _Firsts:
     """A partition is missing if it has records that it has not returned."""
     found: _Firsts = {}
     for place, each in sliced(answers.items()):

@@ -11,14 +11,19 @@ from raftkafka.client.source.brokers import checked
 from raftkafka.client.source.connection import BrokerConnection, HungUpError, Runs
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced
-from raftkafka.ports.source import AT_THE_END, GroupOffsets, Place
+from raftkafka.ports.source import AT_THE_END, GroupOffsets, TopicPartitionTuple
 from raftkafka.wire.kafka import client as wire
 
 Committed = dict[str, GroupOffsets | ApiError]
 
 
 async def fetch_offsets(
-    lane: BrokerConnection, names: list[str], stable_in: Collection[str], run: Runs, *, only: Sequence[Place] = ()
+    lane: BrokerConnection,
+    names: list[str],
+    stable_in: Collection[str],
+    run: Runs,
+    *,
+    only: Sequence[TopicPartitionTuple] = (),
 ) -> Committed:
     """The offsets in the partitions `only`, or in all. A response that is too large fails each of its groups."""
     by_topic: dict[str, list[int]] = {}

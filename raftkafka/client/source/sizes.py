@@ -6,19 +6,19 @@ from functools import partial
 
 from raftkafka.client.source.brokers import Brokers, checked
 from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.ports.source import Place
+from raftkafka.ports.source import TopicPartitionTuple
 from raftkafka.wire.kafka import client as wire
 
 
 class Sizes(Brokers):
     """See `ports.source.Source` for the method."""
 
-    async def log_sizes(self, node_id: int) -> dict[Place, int]:
+    async def log_sizes(self, node_id: int) -> dict[TopicPartitionTuple, int]:
         response = await self._of(node_id).request(wire.DESCRIBE_LOG_DIRS, topics=None)
         return await self._options.run(partial(_sizes, checked(response, f"broker {node_id} does not list its logs")))
 
 
-def _sizes(response: wire.Message) -> dict[Place, int]:
+def _sizes(response: wire.Message) -> dict[TopicPartitionTuple, int]:
     return {
         (topic["name"], each["partition"]): each["size_bytes"]
         for directory in response["log_dirs"]

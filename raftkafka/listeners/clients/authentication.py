@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final
 
 from raftkafka.broker.turns import in_slices
-from raftkafka.listeners.clients.surroundings import ConnectionSurroundings
+from raftkafka.listeners.clients.context import ConnectionContext
 from raftkafka.model.api import Response
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.sasl import (
@@ -55,7 +55,7 @@ class ConnectionAuthentication:
     """The login of one connection. `complain` logs why the connection closes."""
 
     def __init__(
-        self, shared: ConnectionSurroundings, context: RequestContext, complain: Callable[[int, object], None]
+        self, shared: ConnectionContext, context: RequestContext, complain: Callable[[int, object], None]
     ) -> None:
         self.state = LoginState(required=shared.authentication_required)
         self.must_close = False
@@ -210,7 +210,7 @@ class _NodeLogin:
 
     user = ""
 
-    def __init__(self, shared: ConnectionSurroundings) -> None:
+    def __init__(self, shared: ConnectionContext) -> None:
         self._server = NodeAuthServer(
             secret=shared.cluster_secret,
             node_id=shared.node_id,

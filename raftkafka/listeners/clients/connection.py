@@ -20,12 +20,12 @@ from typing import Final, cast
 
 from raftkafka.broker.turns import turns
 from raftkafka.listeners.clients.complaints import Complaints
+from raftkafka.listeners.clients.context import ConnectionContext
 from raftkafka.listeners.clients.exchange import APPENDING, CLOSING, MUTED, Exchange
 from raftkafka.listeners.clients.outlet import Outlet
 from raftkafka.listeners.clients.read_budget import READ_MIN_BYTES
 from raftkafka.listeners.clients.request_order import WRITES
 from raftkafka.listeners.clients.responses import ResponseQueue
-from raftkafka.listeners.clients.surroundings import ConnectionSurroundings
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.listeners.receive_buffers import ReceiveBuffer
 from raftkafka.model.api.produce import Produce
@@ -71,7 +71,7 @@ class ServerConnection(asyncio.BufferedProtocol):
         "_waits",
     )  # fmt: skip
 
-    def __init__(self, surroundings: ConnectionSurroundings) -> None:
+    def __init__(self, surroundings: ConnectionContext) -> None:
         settings = surroundings.settings
         self._shared = surroundings
         self._loop = asyncio.get_running_loop()

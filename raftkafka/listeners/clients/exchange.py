@@ -15,12 +15,12 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.listeners.clients.authentication import SASL_APIS, ConnectionAuthentication, may_precede_node_login
+from raftkafka.listeners.clients.context import ConnectionContext
 from raftkafka.listeners.clients.hold import Hold
 from raftkafka.listeners.clients.outlet import Outlet
 from raftkafka.listeners.clients.produce_round import ProduceRound, ProduceStep, Writes
 from raftkafka.listeners.clients.request_order import WRITES, is_same_api
 from raftkafka.listeners.clients.responses import ResponseQueue, Slot
-from raftkafka.listeners.clients.surroundings import ConnectionSurroundings
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.listeners.receive_buffers import ReceiveBuffer
 from raftkafka.model.api import Request, Response
@@ -111,7 +111,7 @@ class Exchange:
     def __init__(
         self,
         owner: Owner,
-        shared: ConnectionSurroundings,
+        shared: ConnectionContext,
         context: RequestContext,
         *,
         buffer: ReceiveBuffer,

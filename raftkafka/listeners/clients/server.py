@@ -12,9 +12,9 @@ from raftkafka.listeners.admission import Admission
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.arrivals import Arrivals
 from raftkafka.listeners.clients.connection import ServerConnection
+from raftkafka.listeners.clients.context import ConnectionContext, Dispatch
 from raftkafka.listeners.clients.hold import Gate
 from raftkafka.listeners.clients.produce_round import ProduceRound
-from raftkafka.listeners.clients.surroundings import ConnectionSurroundings, Dispatch
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.context import RequestContext
@@ -71,7 +71,7 @@ class BrokerServer:
             settings, budgets.clients, budgets.sockets, overrides=overrides, serves_nodes=serves_nodes
         )
         self._socket = ListeningSocket[ServerConnection](listener=listener, admission=admission, log=_LOG)
-        self._surroundings = ConnectionSurroundings(
+        self._surroundings = ConnectionContext(
             listener=listener.name,
             dispatch=dispatch,
             settings=settings,

@@ -65,7 +65,7 @@ _FREE: Final = (Auth, CloseSession, Ping)
 
 
 @frozen
-class ConnectionSurroundings:
+class ConnectionContext:
     """The state that all connections of the listener share. `words` answers a four-letter word."""
 
     service: ZooKeeperService
@@ -97,7 +97,7 @@ class _Slot:
 class ZooKeeperConnection(asyncio.BufferedProtocol):
     """Implements `ports.zookeeper.ZooKeeperLink`."""
 
-    def __init__(self, surroundings: ConnectionSurroundings) -> None:
+    def __init__(self, surroundings: ConnectionContext) -> None:
         self._shared = surroundings
         self._loop = asyncio.get_running_loop()
         self._buffer = ReceiveBuffer(surroundings.budgets.buffers)

@@ -16,7 +16,7 @@ from raftkafka.listeners.admission import Admission, Census
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.listeners.log_limit import LimitedLog
-from raftkafka.listeners.zookeeper.connection import ConnectionSurroundings, ZooKeeperConnection
+from raftkafka.listeners.zookeeper.connection import ConnectionContext, ZooKeeperConnection
 from raftkafka.listeners.zookeeper.traffic import Traffic
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.validate import is_loopback
@@ -76,7 +76,7 @@ class ZooKeeperServer:
             log=_LOG,
             setting="zookeeper.listener",
         )
-        self._surroundings = ConnectionSurroundings(
+        self._surroundings = ConnectionContext(
             service=service,
             writable=self.writable,
             handshake_timeout_s=limits.handshake_timeout_ms / 1000,

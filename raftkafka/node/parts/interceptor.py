@@ -6,7 +6,7 @@ from typing import Protocol
 
 from raftkafka.broker.requests.plain_writes import WriteWatcher
 from raftkafka.broker.requests.services import Services
-from raftkafka.listeners.clients.surroundings import Dispatch
+from raftkafka.listeners.clients.context import Dispatch
 from raftkafka.model.context import RequestContext
 
 

@@ -17,9 +17,9 @@ from raftkafka.broker.requests.plain_writes import PlainWrites
 from raftkafka.broker.requests.services import Services
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.arrivals import Arrivals
+from raftkafka.listeners.clients.context import Dispatch as AnyDispatch
 from raftkafka.listeners.clients.hold import Gate
 from raftkafka.listeners.clients.server import BrokerServer
-from raftkafka.listeners.clients.surroundings import Dispatch as AnyDispatch
 from raftkafka.metadata.ip_rates import Rates
 from raftkafka.model.ids import TopicId
 from raftkafka.model.settings.values import Listener, Settings

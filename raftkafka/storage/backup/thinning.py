@@ -20,7 +20,7 @@ DEPARTED_MAX: Final = 1_000
 
 
 def departed_after(before: Point, image: Image) -> dict[TopicId, Departed]:
-    """The deleted topics that a point up to `before` has. Has marks."""
+    """The deleted topics that a point up to `before` has. May pause."""
     found = {key: each for key, each in before.departed.items() if each.number >= before.kept[0].number}
     for topic in sliced(before.image.topics.values()):
         if topic.topic_id not in image.topics:

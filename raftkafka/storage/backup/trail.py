@@ -64,7 +64,7 @@ class Trail(NamedTuple):
         return Extent(*ROW.unpack_from(self.rows, at * ROW.size))
 
     def extents(self, first: int = 0) -> Iterator[Extent]:
-        """Has marks."""
+        """May pause."""
         return map(Extent._make, sliced(ROW.iter_unpack(memoryview(self.rows)[first * ROW.size :])))
 
     def count_until(self, offset: int) -> int:
@@ -93,7 +93,7 @@ class Trail(NamedTuple):
         return self._replace(rows=self.between(first, self.length)).until(self.end)
 
     def size_from(self, offset: int) -> int:
-        """About how many bytes follow `offset`, with those in the tier. Has marks."""
+        """About how many bytes follow `offset`, with those in the tier. May pause."""
         head = self.head
         tiered = head.size_bytes * max(0, head.end - max(offset, head.start)) // max(1, head.end - head.start)
         return tiered + sum([each.size for each in self.extents(self.count_until(offset))])

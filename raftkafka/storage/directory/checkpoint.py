@@ -28,7 +28,7 @@ Offsets = Mapping[tuple[str, int], Offset]
 
 
 def encode(offsets: Offsets) -> bytes:
-    """The content of a checkpoint, sorted by topic and partition. Has marks, so `offsets` must not change meanwhile."""
+    """The content of a checkpoint, sorted by topic and partition. May pause, so `offsets` must not change meanwhile."""
     topics: dict[str, list[int]] = {}
     for topic, partition in sliced(offsets):
         topics.setdefault(topic, []).append(partition)

@@ -106,7 +106,7 @@ def _move_files(disk: Disk, path: str, target: str) -> None:
 
 
 def remove(disk: Disk, path: str) -> None:
-    """Remove a partition's directory. For a symbolic link, remove both the link and its target. Has marks."""
+    """Remove a partition's directory. For a symbolic link, remove both the link and its target. May pause."""
     target = disk.real_path(path)
     if target == path or disk.exists(f"{target}/{PARTITION_METADATA_FILE}"):
         try:

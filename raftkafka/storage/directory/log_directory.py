@@ -380,7 +380,7 @@ class LogDirectory:
         return target
 
     def finish_deletions(self) -> None:
-        """Remove what failed or interrupted deletions have left. No deletion may be in progress. Has marks."""
+        """Remove what failed or interrupted deletions have left. No deletion may be in progress. May pause."""
         for name in sliced(self._disk.list_dir(self.path)):
             if (former := folders.deleted_log(name)) is not None:
                 path = f"{self.path}/{name}"
@@ -397,7 +397,7 @@ class LogDirectory:
                         self.state_file.sync_now()
 
     def remove(self, path: str) -> None:
-        """Remove a directory that is out of use. Files that cannot be removed cost only their space. Has marks."""
+        """Remove a directory that is out of use. Files that cannot be removed cost only their space. May pause."""
         try:
             folders.remove(self._disk, path)
         except FileError as error:

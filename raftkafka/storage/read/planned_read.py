@@ -21,7 +21,7 @@ from raftkafka.storage.segment.segment import Segment
 
 HINTS_MAX: Final = 64
 
-Place = tuple[Segment, int, int]
+BatchPosition = tuple[Segment, int, int]
 """A segment, the position of a batch in it, and the offset at which that batch begins unless it follows a gap."""
 
 
@@ -51,10 +51,10 @@ class Hints:
 
     def __init__(self, disk: Disk) -> None:
         self.disk = disk
-        self.places: dict[int, Place] = {}
+        self.places: dict[int, BatchPosition] = {}
         self.changes = 0
 
-    def remember(self, offset: int, place: Place) -> Place:
+    def remember(self, offset: int, place: BatchPosition) -> BatchPosition:
         places = self.places
         places[offset] = place
         if len(places) > HINTS_MAX:

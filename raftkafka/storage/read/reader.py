@@ -16,7 +16,7 @@ from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.batches import shape_at, walk
 from raftkafka.storage.read.lookup import load_indexes
-from raftkafka.storage.read.planned_read import Hints, Place, PlannedRead, ReadResult, read_off_loop
+from raftkafka.storage.read.planned_read import BatchPosition, Hints, PlannedRead, ReadResult, read_off_loop
 from raftkafka.storage.read.runs import rules_of
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
@@ -85,10 +85,10 @@ class LogReader:
             return planned.outcome()
         return read
 
-    def _end_of_log(self, offset: int) -> Place:
+    def _end_of_log(self, offset: int) -> BatchPosition:
         return self._segments.active, self._segments.active.size, offset
 
-    def _plan(self, offset: int, place: Place, end: int) -> PlannedRead:
+    def _plan(self, offset: int, place: BatchPosition, end: int) -> PlannedRead:
         segments = self._segments
         segment, position, base_offset = place
         if segment is not segments.active:
@@ -110,7 +110,7 @@ class LogReader:
             place = self._hints.places.get(end) or self._search_cached(end)
         return place[1] if place is not None and place[0] is segment and place[1] > start else segment.size
 
-    def _search_cached(self, offset: int) -> Place | None:
+    def _search_cached(self, offset: int) -> BatchPosition | None:
         search = self._search(offset)
         try:
             wish = next(search)
@@ -120,7 +120,7 @@ class LogReader:
             return done.value  # type: ignore[no-any-return]
         return None
 
-    async def _search_cold(self, offset: int) -> Place:
+    async def _search_cold(self, offset: int) -> BatchPosition:
         search = self._search(offset)
         try:
             wish = next(search)
@@ -133,7 +133,7 @@ class LogReader:
         except StopIteration as done:
             return done.value  # type: ignore[no-any-return]
 
-    def _search(self, offset: int) -> Generator[_Bytes | _Indexes, bytes | memoryview, Place]:
+    def _search(self, offset: int) -> Generator[_Bytes | _Indexes, bytes | memoryview, BatchPosition]:
         segment, changes = self._segments.covering(offset), self.changes
         while (found := segment.position_for(offset)) is None:
             yield _Indexes(segment, False)

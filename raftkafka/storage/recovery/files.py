@@ -31,7 +31,7 @@ REPLACED_BY_STATE: Final = (EPOCHS_FILE, EPOCHS_FILE + NEXT_SUFFIX, VOIDS_FILE)
 
 
 def find_segments(disk: Disk, directory: str, names: Sequence[str], config: LogConfig, *, clean: bool) -> list[Segment]:
-    """List the segments by base offset, and remove half-deleted files and orphaned indexes. Has marks.
+    """List the segments by base offset, and remove half-deleted files and orphaned indexes. May pause.
 
     After a clean shutdown, also remove the files that the previous recovery set aside.
     """

@@ -282,7 +282,7 @@ class _Recovery:
             at += 1
 
     def _load_trusted(self, start: int, end: int) -> int:
-        """Load segments from index `start` on. Return the index of the first that cannot be trusted. Has marks."""
+        """Load segments from index `start` on. Return the index of the first that cannot be trusted. May pause."""
         for at in sliced(range(start, end)):
             segment = self.found.segments[at]
             if not self._load_indexes(segment):
@@ -291,7 +291,7 @@ class _Recovery:
         return end
 
     def _load_indexes(self, segment: Segment) -> bool:
-        """Load the indexes and the aborted transactions of a segment, if their files can be trusted. Has marks."""
+        """Load the indexes and the aborted transactions of a segment, if their files can be trusted. May pause."""
         described = self._described.get(segment.base_offset)
         is_last = segment is self.found.segments[-1]
         if self._has_state:

@@ -35,7 +35,7 @@ _BATCHES_AT_ONCE: Final = 512
 
 
 def split(records: Content, part: int, *, is_light: bool = False) -> list[Block]:
-    """The blocks of verified batches. Has marks. If `is_light`, it may raise HeavySearchError."""
+    """The blocks of verified batches. May pause. If `is_light`, it may raise HeavySearchError."""
     view, blocks, position = memoryview(records), list[Block](), 0
     while position < len(view):
         begin, start, end, largest, count = position, _FIELDS(view, position)[0], 0, -1, 0

@@ -114,7 +114,7 @@ def encode_manifest(name: str, manifest: Manifest) -> bytes:
 
 
 def decode_manifest(name: str, content: Content) -> Manifest:
-    """Has marks. Raises CorruptionError."""
+    """May pause. Raises CorruptionError."""
     entries, epochs = unseal(name, content)
     return Manifest([Entry(*each) for each in sliced(entries)], EpochHistory(sliced(epochs)))
 
@@ -129,7 +129,7 @@ def encode_index(
 
 
 def decode_index(name: str, content: Content) -> Index:
-    """Has marks. Raises CorruptionError."""
+    """May pause. Raises CorruptionError."""
     blocks, epochs, rows, _ = unseal(name, content)
     aborted = AbortedTransactions()
     for row in sliced(abort_index.decode(name, rows)):

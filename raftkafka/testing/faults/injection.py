@@ -15,7 +15,7 @@ from typing import Any, Final
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Outcome
 from raftkafka.broker.responses.partial_refusals import after, refuse_rows
-from raftkafka.listeners.clients.surroundings import Dispatch
+from raftkafka.listeners.clients.context import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.fetch import Fetch, FetchResponse

@@ -9,7 +9,7 @@ from random import Random
 from typing import Final
 
 from raftkafka.client import RejectRecord, ShareConsumer, ShareRecord
-from tests.simulation.jobs.history import Attempt, Job, JobHistory, Kind, Life, Place
+from tests.simulation.jobs.history import Attempt, Job, JobHistory, Kind, Life, TopicPartitionTuple
 from tests.simulation.jobs.tap import Tap
 from tests.simulation.loop import Incarnation
 from tests.simulation.shares.queue import GROUP, TOPIC, Queue
@@ -87,7 +87,11 @@ class Worker:
                 each.ended_at = min(each.ended_at, queue.now)
 
     async def _handle(self, record: ShareRecord) -> None:
-        queue, job, place = self._queue, Job.decode(record.value or b""), Place(record.partition, record.offset)
+        queue, job, place = (
+            self._queue,
+            Job.decode(record.value or b""),
+            TopicPartitionTuple(record.partition, record.offset),
+        )
         if not self.process.alive:  # another handler has killed the process within this callback
             await asyncio.Future()
         attempt = Attempt(life=self.life, place=place, number=record.delivery_count, began_at=queue.now)

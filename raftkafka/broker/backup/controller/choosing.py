@@ -119,7 +119,7 @@ async def plan(site: ControllerContext, reader: Reader, request: RestoreBackup) 
 
 
 def size_of(point: Point, topics: Sequence[Topic]) -> int:
-    """Has marks."""
+    """May pause."""
     keys = (TopicIdPartition(topic.topic_id, each.index) for topic in topics for each in topic.partitions)
     return sum([point.trails[key].size_from(0) for key in sliced(keys)])
 

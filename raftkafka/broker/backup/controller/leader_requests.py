@@ -68,7 +68,7 @@ async def confirm_office(services: Services) -> None:
 
 
 def by_leader(image: Image, keys: Iterable[TopicIdPartition]) -> dict[NodeId, list[TopicIdPartition]]:
-    """As many of the partitions as fit in one request for each node. Has marks."""
+    """As many of the partitions as fit in one request for each node. May pause."""
     found: dict[NodeId, list[TopicIdPartition]] = {}
     for key in sliced(keys):
         state = image.partition(key)

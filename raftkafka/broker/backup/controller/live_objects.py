@@ -20,7 +20,7 @@ class Keeping:
     """Implements `tiering.sweep.Kept`, as of one point. Without points, it keeps only what is newer than point `number`."""
 
     def __init__(self, prefix: str, number: int, ends: tuple[Point, Point] | None, coming: Sequence[Image]) -> None:
-        """`ends` are the oldest point and the newest. The next one may have the topics of the `coming` images. Has marks."""
+        """`ends` are the oldest point and the newest. The next one may have the topics of the `coming` images. May pause."""
         self._topics: list[Container[object]] = [each.topics for each in coming]
         self.directories = [f"{names.POINTS}/{prefix}", f"{prefix}/{names.BACKUP}"]
         self._number, self._floor, self._ends = number, number + 1, ends

@@ -31,7 +31,7 @@ Merged = dict[TopicIdPartition, tuple[bytes, bytes]]
 
 
 def rewritten(trail: Trail, log: CutLog, now_s: int) -> range:
-    """The extents to upload again. Has marks."""
+    """The extents to upload again. May pause."""
 
     def is_old(at: int) -> bool:
         return trail.extent(at).written_s + AGE_S <= now_s

@@ -73,7 +73,7 @@ async def begin_restore(site: ControllerContext, sources: Sources, request: Rest
 
 
 def _created(site: ControllerContext, image: Image, saved: Image, restore: Restore) -> Iterator[Command]:
-    """The first of the restore's topics that the cluster lacks. Has marks, and raises ApiError."""
+    """The first of the restore's topics that the cluster lacks. May pause, and raises ApiError."""
     count, settings = 0, site.live.file
     least = 1 if restore.topic else min(settings.default_replication_factor, mirror_replicas.broker_count(image))
     inherited = restores.inherited(image, settings, saved, is_all=not restore.topic)
@@ -104,7 +104,7 @@ class Restorer:
         self._logged: str | None = None
 
     def described(self) -> DescribedRestore:
-        """Has marks."""
+        """May pause."""
         found = describe(self.restore)
         if (fills := self._fills) is not None:
             (problem, is_stuck), done = fills.problem(), sum([each.is_done for each in fills.logs.values()])

@@ -92,7 +92,7 @@ class _Verification:
         self.failure = ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, text)
 
     def response(self, *, is_done: bool) -> VerifyBackupResponse:
-        """Has marks."""
+        """May pause."""
         needs = list(self._needs.items())
 
         def newest_without(problems: set[str]) -> int:

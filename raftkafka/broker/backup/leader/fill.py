@@ -72,7 +72,7 @@ class _Fill:
             await asyncio.wait([done], timeout=max(0, deadline - asyncio.get_running_loop().time()))
 
     def append(self, piece: Piece, content: Content | StoreError) -> None:
-        """Has marks."""
+        """May pause."""
         if isinstance(content, StoreError):
             raise content
         # A tiered log makes room by itself.
@@ -100,7 +100,7 @@ class _Fill:
         self.partition.append_copied(run, mirror=self.partition.mirror, now_ms=self._clock.now_ms())
 
     def close_log(self, committing: Container[int]) -> None:
-        """Has marks."""
+        """May pause."""
         if self.partition.log.log_end_offset < (end := self.job.end):
             self._append_run(filler(end - 1, self._epoch))
         for each in sliced(self.partition.log.producers.open_producers()):

@@ -51,7 +51,7 @@ AWAY_S: Final = 15.0
 """A description does not wait for a source that has been silent for this long."""
 
 
-class Follower:
+class LinkController:
     """Keeps a link's metadata in line with its source. `problems` are by the part of the work that has them."""
 
     def __init__(self, site: ControllerContext, link: Link) -> None:
@@ -86,7 +86,7 @@ class Follower:
         """What does not follow although nothing has failed, such as what the source does not offer. May pause."""
         return [*self.topics.notes, *self.groups.notes, *self.rights.notes]
 
-    def succeed(self, before: Follower) -> None:
+    def succeed(self, before: LinkController) -> None:
         """Keep what the follower of the link's earlier settings has seen of the source."""
         self.progress.succeed(before.progress)
         self.groups.succeed(before.groups)

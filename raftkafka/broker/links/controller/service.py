@@ -14,7 +14,7 @@ from raftkafka.broker.controller.queue import Decide
 from raftkafka.broker.controller.service import Routes, Served, Service
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.promotion.switch import Switch
 from raftkafka.broker.links.controller.promotion.takeover import Takeover
 from raftkafka.broker.links.controller.status.description import described
@@ -41,7 +41,7 @@ _T = TypeVar("_T")
 class Links(Service):
     def __init__(self, site: ControllerContext) -> None:
         self._site = site
-        self._followers: dict[str, Follower] = {}
+        self._followers: dict[str, LinkController] = {}
         self._is_active = False
         site.store.subscribe(self._on_change)
 
@@ -75,7 +75,7 @@ class Links(Service):
         for name, link in image.links.items():
             if name not in self._followers:
                 with background.contained(TaskKind.LINK_FOLLOWER, of=name):
-                    follower = self._followers[name] = Follower(self._site, link)
+                    follower = self._followers[name] = LinkController(self._site, link)
                     if name in before:
                         follower.succeed(before[name])
                     follower.start()
@@ -122,12 +122,12 @@ class Links(Service):
                 promotion = Takeover if request.force else Switch
                 return await promotion(self._follower(request.name), request, site.commit).run()
 
-    def _follower(self, name: str) -> Follower:
+    def _follower(self, name: str) -> LinkController:
         if name not in self._followers:
             raise decide.no_link(name)
         return self._followers[name]
 
-    def _running(self, name: str) -> Follower:
+    def _running(self, name: str) -> LinkController:
         follower = self._follower(name)
         if follower.link.state is api.LinkState.PROMOTED:
             raise ApiError(ErrorCode.POLICY_VIOLATION, f"link {name!r} is promoted, and follows its source no more")
@@ -144,7 +144,7 @@ class Links(Service):
     async def _examined(self, link: Link, step: Callable[[Survey], Awaitable[_T]]) -> _T:
         # A node's first link has just imported the cipher, and now imports RE2. Each gets a turn of its own.
         await sleep(0)
-        follower = Follower(self._site, link)
+        follower = LinkController(self._site, link)
         try:
             follower.selection.check()
             async with asyncio.timeout(SURVEY_S):

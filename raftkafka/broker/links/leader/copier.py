@@ -28,7 +28,7 @@ from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced
-from raftkafka.ports.source import Place, SourceCluster
+from raftkafka.ports.source import SourceCluster, TopicPartitionTuple
 from raftkafka.record.header import read_header
 from raftkafka.replica.throttle import Throttle
 
@@ -48,7 +48,7 @@ class LinkCopier:
 
     def __init__(self, remote: Remote, *, save_starts: SaveStarts) -> None:
         self.remote = remote
-        self.copies: dict[Place, Copy] = {}
+        self.copies: dict[TopicPartitionTuple, Copy] = {}
         self._log_starts = LogStarts(save_starts, on_saved=lambda _: None)
         self._throttle: Throttle | None = None
         self._waiting: dict[Copy, None] = {}
@@ -246,7 +246,7 @@ class LinkCopier:
                     starts = await self.remote.source.offsets(cluster, [each.place for each in held], EARLIEST)
                     await in_slices(self._route_again, held, starts)
 
-    def _route_again(self, held: list[Copy], starts: dict[Place, int | ApiError]) -> None:
+    def _route_again(self, held: list[Copy], starts: dict[TopicPartitionTuple, int | ApiError]) -> None:
         """The new log start counts only once the copy has been verified again (L7)."""
         for copy in sliced(held):
             has_risen = isinstance(start := starts[copy.place], int) and start > copy.source_start

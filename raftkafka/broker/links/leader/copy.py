@@ -20,7 +20,7 @@ from raftkafka.metadata.links import Mirror
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_OFFSET, Offset, TimestampMs
 from raftkafka.model.slices import pause
-from raftkafka.ports.source import Place, Received, Wanted
+from raftkafka.ports.source import Received, TopicPartitionTuple, Wanted
 from raftkafka.record.copying import filler, is_same_batch, is_stand_in, pieces
 from raftkafka.record.header import BatchHeader, read_header
 
@@ -45,7 +45,7 @@ class Copy:
     ) -> None:
         self.partition = partition
         self.mirror = mirror
-        self.place: Place = partition.name
+        self.place: TopicPartitionTuple = partition.name
         self.leader_epoch = partition.leader_epoch
         self.source_epoch = -1
         """The highest leader epoch seen at the source."""
@@ -243,12 +243,12 @@ class Copy:
         self.markers.log_grows()
 
 
-def _compacted(place: Place, event: UnknownOutcomeError) -> str:
+def _compacted(place: TopicPartitionTuple, event: UnknownOutcomeError) -> str:
     behind = "the link was behind for longer than delete.retention.ms"
     return f"{behind}, and the source has compacted partition {place[1]} where {event}"
 
 
-def diverged(place: Place, offset: int) -> str:
+def diverged(place: TopicPartitionTuple, offset: int) -> str:
     return (
         f"the source has other records at offset {offset} of partition {place[1]}: it has truncated its log, or the "
         "topic was created again"

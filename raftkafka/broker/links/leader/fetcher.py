@@ -20,7 +20,7 @@ from raftkafka.broker.links.leader.stragglers import STARVED, Stragglers
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced
-from raftkafka.ports.source import FetchStream, Place, Received
+from raftkafka.ports.source import FetchStream, Received, TopicPartitionTuple
 from raftkafka.replica.read_size import CONSUMER_BYTES, ReadSize
 from raftkafka.replica.throttle import Throttle
 
@@ -57,9 +57,9 @@ class SourceFetcher:
         self._stragglers = Stragglers(open_stream(), self._intake, throttle=throttle, release=self._admit)
         self._rotation = Rotation()
         self._throttle = throttle
-        self._asked: dict[Place, Copy] = {}
+        self._asked: dict[TopicPartitionTuple, Copy] = {}
         """The copies in the session. A response belongs to these, whatever has happened to `copies` meanwhile."""
-        self._due: dict[Place, None] = {}
+        self._due: dict[TopicPartitionTuple, None] = {}
         """The places to look at before the next fetch."""
         self._added = asyncio.Event()
         self._now = asyncio.get_running_loop().time
@@ -135,7 +135,7 @@ class SourceFetcher:
             await sleep(SMALL_ROUND_S - took_s)
         await self._await_replicas(slow)
 
-    async def _fetch(self, wait_s: float, max_bytes: int) -> dict[Place, Received]:
+    async def _fetch(self, wait_s: float, max_bytes: int) -> dict[TopicPartitionTuple, Received]:
         began = self._now()
         try:
             return await self._stream.fetch(max_wait_ms=int(wait_s * 1000), max_bytes=max_bytes)
@@ -192,7 +192,7 @@ class SourceFetcher:
         else:
             self._rotation.waiting.pop(copy, None)
 
-    def _take(self, received: dict[Place, Received]) -> tuple[int, list[Copy]]:
+    def _take(self, received: dict[TopicPartitionTuple, Received]) -> tuple[int, list[Copy]]:
         """The bytes of the response, and the copies that now wait for their replicas."""
         size, slow = 0, []
         for place, each in sliced(received.items()):

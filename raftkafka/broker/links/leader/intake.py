@@ -14,7 +14,7 @@ from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.ports.source import Place, Received
+from raftkafka.ports.source import Received, TopicPartitionTuple
 from raftkafka.replica.read_size import ReadSize
 
 RESPONSE_BYTES_MAX: Final = 8 << 20
@@ -59,7 +59,7 @@ class Intake:
         start_moved: Callable[[Copy], object],
         removed: Callable[[Copy], None],
     ) -> None:
-        self.copies: dict[Place, Copy] = {}
+        self.copies: dict[TopicPartitionTuple, Copy] = {}
         self.paces: dict[Copy, Pace] = {}
         self._give_back = give_back
         self._start_moved = start_moved

@@ -26,7 +26,7 @@ from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.errors import ApiError
 from raftkafka.model.ids import TimestampMs
 from raftkafka.model.slices import sliced
-from raftkafka.ports.source import Place
+from raftkafka.ports.source import TopicPartitionTuple
 
 _log = logging.getLogger("raftkafka.links")
 
@@ -63,7 +63,9 @@ def _position(copy: Copy) -> _Position | None:
 class QuietCopies:
     """It runs from its creation until `stop`."""
 
-    def __init__(self, remote: Remote, copies: Mapping[Place, Copy], now_ms: Callable[[], TimestampMs]) -> None:
+    def __init__(
+        self, remote: Remote, copies: Mapping[TopicPartitionTuple, Copy], now_ms: Callable[[], TimestampMs]
+    ) -> None:
         self._remote = remote
         self._copies = copies
         self._now_ms = now_ms
@@ -88,7 +90,7 @@ class QuietCopies:
                 with suppress(ApiError):  # the fetchers report a source that is away
                     await self._confirm(idle)
 
-    def _look(self) -> dict[Place, Copy]:
+    def _look(self) -> dict[TopicPartitionTuple, Copy]:
         """Note the copies that stand still, and return the idle ones that need the source's end."""
         standing, idle, now_ms = {}, {}, self._now_ms()
         for copy in sliced(list(self._copies.values())):
@@ -103,7 +105,7 @@ class QuietCopies:
         self._standing = standing
         return idle
 
-    async def _confirm(self, idle: Mapping[Place, Copy]) -> None:
+    async def _confirm(self, idle: Mapping[TopicPartitionTuple, Copy]) -> None:
         asked_ms = self._now_ms()
         cluster = await self._remote.metadata(list(dict.fromkeys([name for name, _ in idle])))
         ends = await self._remote.source.offsets(cluster, idle, LATEST)

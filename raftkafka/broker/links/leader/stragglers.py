@@ -20,7 +20,7 @@ from raftkafka.broker.links.leader.intake import HUNG_S, WAIT_S, Intake, is_behi
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced
-from raftkafka.ports.source import FetchStream, Place, Received
+from raftkafka.ports.source import FetchStream, Received, TopicPartitionTuple
 from raftkafka.replica.read_size import CONSUMER_BYTES
 from raftkafka.replica.throttle import Throttle
 
@@ -55,7 +55,7 @@ class Stragglers:
         self._fresh: dict[Copy, None] = {}
         self._tried: dict[Copy, float] = {}
         """Those that have failed here, with the time of their next read."""
-        self._asked: dict[Place, Copy] = {}
+        self._asked: dict[TopicPartitionTuple, Copy] = {}
         self._is_sorted = self._prefers_fresh = True
         self._asks_singly = False
         """A request of several has hung or was throttled, and any of them may be the cause."""
@@ -133,7 +133,7 @@ class Stragglers:
         self._blame(first, STARVED if stream.is_throttled and not size else EMPTY, is_alone=len(copies) == 1)
         return size
 
-    def _take(self, received: dict[Place, Received]) -> int:
+    def _take(self, received: dict[TopicPartitionTuple, Received]) -> int:
         size = 0
         for place, each in sliced(received.items()):
             size += len(each.records)

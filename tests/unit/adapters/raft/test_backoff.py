@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.adapters.raft.backoff import FACTOR, HOLD_S, STALL_MAX_S, Backoff
 from raftkafka.adapters.raft.patience import Patience
+from raftkafka.adapters.raft.stall_allowance import FACTOR, HOLD_S, STALL_MAX_S, StallAllowance
 
 
 def after(*stalls_s, running_s=0.1):
     """A back-off that has seen these stalls, and the time at which the last one ended."""
-    backoff, now = Backoff(stall_min_s=0.1), 0.0
+    backoff, now = StallAllowance(stall_min_s=0.1), 0.0
     for stall_s in stalls_s:
         now += running_s + stall_s
         backoff.stalled(stall_s, now)

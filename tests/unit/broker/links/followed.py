@@ -10,7 +10,7 @@ from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
 from raftkafka.broker.controller.context import ControllerContext
-from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.client.connection.address import Address
 from raftkafka.client.source.cluster import OtherCluster
 from raftkafka.client.source.connection import Options
@@ -141,7 +141,7 @@ class Followed(Cluster):
         super().__init__()
         self.source = source
         self.is_verified = True
-        self.follower: Follower | None = None
+        self.follower: LinkController | None = None
         self.apply(InitializeCluster(cluster_id="here", feature_level=LINK_MEMORY))
         for node_id in (1, 2, 3):
             self.start(node_id)
@@ -168,7 +168,7 @@ class Followed(Cluster):
         link = replace(link, state=changes.pop("state", link.state))
         link = replace(link, settings=replace(settings, **changes))
         self.apply(SetLink(link=link))
-        self.follower = Follower(self.site, link)
+        self.follower = LinkController(self.site, link)
         self.follower.start()
         await asyncio.sleep(seconds)
 

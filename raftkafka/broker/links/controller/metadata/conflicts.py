@@ -12,7 +12,7 @@ from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicId
 from raftkafka.model.topics import SCHEMAS_TOPIC
-from raftkafka.ports.source import Place, SourceCluster, SourceTopic
+from raftkafka.ports.source import SourceCluster, SourceTopic, TopicPartitionTuple
 from raftkafka.record.copying import is_same_batch
 from raftkafka.record.header import BatchHeader, read_header
 
@@ -50,8 +50,8 @@ class Conflicts:
                 existing.append(ours)
         led = await self._progress.ask_leaders(existing, is_final=continues_logs) if existing else {}
         by_name = {each.name: each for each in existing}
-        lasts: dict[Place, BatchHeader] = {}
-        emptied: dict[Place, int] = {}
+        lasts: dict[TopicPartitionTuple, BatchHeader] = {}
+        emptied: dict[TopicPartitionTuple, int] = {}
         for ours in existing:
             for state in ours.partitions:
                 key: Key = ours.topic_id, state.index

@@ -16,7 +16,7 @@ from contextlib import asynccontextmanager
 from typing import Final
 
 from raftkafka.broker.controller.context import Plan
-from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.promotion import verification
 from raftkafka.broker.links.controller.promotion.verification import not_yet
 from raftkafka.broker.links.controller.status.progress import Key, Led
@@ -56,7 +56,9 @@ _FINAL: Final = frozenset(
 class Promotion(ABC):
     """One request. `commit` checks the caller's rights once more."""
 
-    def __init__(self, follower: Follower, request: PromoteLink, commit: Callable[[Plan], Awaitable[None]]) -> None:
+    def __init__(
+        self, follower: LinkController, request: PromoteLink, commit: Callable[[Plan], Awaitable[None]]
+    ) -> None:
         self._follower = follower
         self._request = request
         self._commit = commit

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final, TypeVar
 
-from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.metadata.group_reading import Reading, has_all_coordinators
 from raftkafka.broker.links.controller.metadata.stops import why_not_continued
 from raftkafka.broker.links.controller.status.progress import Key, Led, places_of
@@ -22,7 +22,7 @@ from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import OFFSETS_TOPIC
-from raftkafka.ports.source import FirstBatch, Place, SourceCluster
+from raftkafka.ports.source import FirstBatch, SourceCluster, TopicPartitionTuple
 from raftkafka.record.copying import is_same_batch, is_stand_in
 from raftkafka.record.header import BatchHeader, read_header
 from raftkafka.storage.config import log_config
@@ -30,7 +30,7 @@ from raftkafka.storage.config import log_config
 REREAD_BYTES: Final = 2 << 20
 REREAD_S: Final = 1.0
 
-_Batches = dict[Place, BatchHeader]
+_Batches = dict[TopicPartitionTuple, BatchHeader]
 _First = TypeVar("_First")
 _Second = TypeVar("_Second")
 
@@ -65,7 +65,7 @@ def _stopped(topic: Topic, reason: str) -> ApiError:
     return ApiError(ErrorCode.POLICY_VIOLATION, text)
 
 
-async def check_quiet(follower: Follower, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int) -> Led:
+async def check_quiet(follower: LinkController, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int) -> Led:
     """The source's logs and offsets rest, no transaction is open there, and the copies have caught up. Returns the
     leaders' reports.
     """
@@ -80,7 +80,7 @@ async def check_quiet(follower: Follower, cluster: SourceCluster, topics: Sequen
     return led
 
 
-async def _check_logs(follower: Follower, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int) -> Led:
+async def _check_logs(follower: LinkController, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int) -> Led:
     progress, source = follower.progress, follower.remote.source
     places = await in_slices(places_of, topics)
     ends = await _source_ends(follower, cluster, topics, places)
@@ -129,7 +129,7 @@ def check_settled(sealed: Sequence[Topic], led: Led) -> None:
 
 
 async def check_checksums(
-    follower: Follower, cluster: SourceCluster, sealed: Sequence[Topic], led: Led, *, copying: Led
+    follower: LinkController, cluster: SourceCluster, sealed: Sequence[Topic], led: Led, *, copying: Led
 ) -> None:
     """The source has the last batch of each log. Those before it were verified one by one as they were copied.
 
@@ -141,7 +141,7 @@ async def check_checksums(
     unknown, known = await in_slices(_last_batches, sealed, led, copying)
     lasts = unknown | known
 
-    async def read(some: _Batches) -> dict[Place, FirstBatch | ApiError | None]:
+    async def read(some: _Batches) -> dict[TopicPartitionTuple, FirstBatch | ApiError | None]:
         wanted = {place: (each.last_offset, each.batch_size) for place, each in some.items()}
         return await follower.remote.source.first_batches(cluster, wanted)
 
@@ -183,7 +183,7 @@ def _last_batches(sealed: Sequence[Topic], led: Led, copying: Led) -> tuple[_Bat
     return unknown, known
 
 
-async def check_same_ends(follower: Follower, cluster: SourceCluster, sealed: Sequence[Topic], led: Led) -> None:
+async def check_same_ends(follower: LinkController, cluster: SourceCluster, sealed: Sequence[Topic], led: Led) -> None:
     places = await in_slices(places_of, sealed)
     ends = await _source_ends(follower, cluster, sealed, places)
     for place, key in places.items():
@@ -200,7 +200,7 @@ async def check_same_ends(follower: Follower, cluster: SourceCluster, sealed: Se
             )
 
 
-async def read_groups(follower: Follower, cluster: SourceCluster) -> Reading:
+async def read_groups(follower: LinkController, cluster: SourceCluster) -> Reading:
     """The offsets of all groups that the link's user may read. Those in the topics of `cluster` are decided."""
     if not follower.link.settings.groups:
         return Reading({}, {}, {}, [])
@@ -218,7 +218,7 @@ async def read_groups(follower: Follower, cluster: SourceCluster) -> Reading:
 
 
 async def _source_ends(
-    follower: Follower, cluster: SourceCluster, topics: Sequence[Topic], places: Mapping[Place, Key]
+    follower: LinkController, cluster: SourceCluster, topics: Sequence[Topic], places: Mapping[TopicPartitionTuple, Key]
 ) -> dict[Key, int]:
     for topic in topics:
         if (why := why_not_continued(topic, cluster, {}, {})) is not None:
@@ -241,5 +241,5 @@ def _number(found: int | ApiError) -> int:
     return found
 
 
-def _name(place: Place) -> str:
+def _name(place: TopicPartitionTuple) -> str:
     return f"{place[0]}-{place[1]}"

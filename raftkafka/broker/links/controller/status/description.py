@@ -8,7 +8,7 @@ from __future__ import annotations
 from math import inf
 from typing import Final
 
-from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.status.progress import CURRENT_S
 from raftkafka.metadata.decide.links import is_copying, topics_of
 from raftkafka.metadata.image import PartitionState, Topic
@@ -26,7 +26,7 @@ UNLISTED: Final = (
 )
 
 
-def described(follower: Follower, request: api.DescribeLinks) -> api.DescribedLink:
+def described(follower: LinkController, request: api.DescribeLinks) -> api.DescribedLink:
     """May pause."""
     link, image = follower.link, follower.site.store.image
     topics = [_topic(follower, each, request) for each in sliced(topics_of(image, link.name))]
@@ -56,7 +56,7 @@ def _handed_over(names: list[str]) -> list[str]:
     return [f"these topics were promoted and then deleted, and are not copied again: {shown}{more}"] if names else []
 
 
-def _topic(follower: Follower, topic: Topic, request: api.DescribeLinks) -> api.MirroredTopic:
+def _topic(follower: LinkController, topic: Topic, request: api.DescribeLinks) -> api.MirroredTopic:
     mirror, progress = topic.mirror, follower.progress
     assert mirror is not None
     if mirror.is_promoted:
@@ -98,7 +98,7 @@ def _topic(follower: Follower, topic: Topic, request: api.DescribeLinks) -> api.
     )
 
 
-def standstills(follower: Follower) -> dict[str, str]:
+def standstills(follower: LinkController) -> dict[str, str]:
     """By topic, why one of its partitions has a lag that its leader cannot copy, or has long not copied. May pause."""
     found, progress = {}, follower.progress
     for topic in sliced(topics_of(follower.site.store.image, follower.link.name, api.MirrorState.COPYING)):
@@ -112,7 +112,7 @@ def standstills(follower: Follower) -> dict[str, str]:
     return found
 
 
-def _why_not_advancing(follower: Follower, topic: Topic, state: PartitionState) -> str | None:
+def _why_not_advancing(follower: LinkController, topic: Topic, state: PartitionState) -> str | None:
     """The leader knows best, then the source. A standstill that neither explains is a problem all the same."""
     progress, link, key = follower.progress, follower.link, (topic.topic_id, state.index)
     if (led := progress.led.get(key)) is None:

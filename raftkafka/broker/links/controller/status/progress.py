@@ -20,7 +20,7 @@ from raftkafka.model.errors import ApiError
 from raftkafka.model.ids import NO_NODE, NodeId, TopicId
 from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.ports.peer import MIRRORS, PeerUnavailableError
-from raftkafka.ports.source import Place, SourceCluster
+from raftkafka.ports.source import SourceCluster, TopicPartitionTuple
 
 POLL_TIMEOUT_S: Final = 3.0
 FINAL_TIMEOUT_S: Final = 10.0
@@ -48,7 +48,7 @@ class SourceEnd(NamedTuple):
     seen_at: float
 
 
-def places_of(topics: Sequence[Topic]) -> dict[Place, Key]:
+def places_of(topics: Sequence[Topic]) -> dict[TopicPartitionTuple, Key]:
     return {(t.name, p.index): (t.topic_id, p.index) for t in sliced(topics) for p in t.partitions}
 
 
@@ -58,7 +58,7 @@ class Progress:
     def __init__(self, site: ControllerContext, remote: Remote) -> None:
         self.led: Led = {}
         self.source_ends: dict[Key, SourceEnd] = {}
-        self.failures: dict[Place, ApiError] = {}
+        self.failures: dict[TopicPartitionTuple, ApiError] = {}
         self._site = site
         self._remote = remote
         self._lagging: set[NodeId] = set()
@@ -108,7 +108,9 @@ class Progress:
         found = await self._remote.source.offsets(cluster, places, LATEST)
         return await in_slices(self._note_ends, places, found)
 
-    def _note_ends(self, places: Mapping[Place, Key], found: Mapping[Place, int | ApiError]) -> dict[Key, int]:
+    def _note_ends(
+        self, places: Mapping[TopicPartitionTuple, Key], found: Mapping[TopicPartitionTuple, int | ApiError]
+    ) -> dict[Key, int]:
         ends, now = {}, self._now()
         for place, key in sliced(places.items()):
             if isinstance(end := found[place], ApiError):

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 from raftkafka.broker.controller.context import ControllerContext
-from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.metadata.configs import mirrored_configs, number_of, untold_configs
 from raftkafka.broker.links.controller.metadata.lacking import is_lacking
 from raftkafka.broker.links.controller.metadata.tiering import tiering_of
@@ -25,7 +25,7 @@ _Configs = Mapping[str, SourceConfig]
 _ByTopic = Mapping[str, _Configs | ApiError]
 
 
-async def read(names: Collection[str], follower: Follower) -> _ByTopic:
+async def read(names: Collection[str], follower: LinkController) -> _ByTopic:
     """Raises ApiError."""
     return await follower.remote.source.configs(ResourceType.TOPIC, sorted(names))
 

@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple
 
 from raftkafka.broker.controller.context import ControllerContext
-from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.metadata.groups import Reading
 from raftkafka.broker.links.controller.metadata.setbacks import may_be_lacking
 from raftkafka.broker.links.controller.survey.findings import Findings
@@ -33,7 +33,7 @@ class Timed(NamedTuple):
 NO_GROUPS: Final = Timed(Reading({}, {}, {}, []), 0.0, 0.0)
 
 
-async def read(follower: Follower) -> Timed:
+async def read(follower: LinkController) -> Timed:
     """Raises ApiError."""
     if not follower.link.settings.groups:
         return NO_GROUPS
@@ -56,7 +56,7 @@ def count(reading: Reading, topics: Collection[str]) -> int:
     return sum(any(topic in topics for topic, _ in each) for each in sliced(reading.offsets.values()))
 
 
-def examine(found: Findings, follower: Follower, reading: Reading) -> None:
+def examine(found: Findings, follower: LinkController, reading: Reading) -> None:
     """May pause."""
     site = follower.site
     _unread(found, reading)

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Final
 
 from raftkafka.broker.controller.context import ControllerContext
-from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.metadata.configs import number_of
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.model.api.configs import ResourceType
@@ -53,7 +53,7 @@ _MAXIMA: Final[Mapping[str, Mapping[str, str]]] = {
 """What follows from a lower value here, by the kind of group that it concerns."""
 
 
-async def read(node_id: int, follower: Follower) -> _Configs:
+async def read(node_id: int, follower: LinkController) -> _Configs:
     """The configs of the broker at which the follower begins. Raises ApiError."""
     [theirs] = (await follower.remote.source.configs(ResourceType.BROKER, [str(node_id)])).values()
     if isinstance(theirs, ApiError):

@@ -9,7 +9,7 @@ import asyncio
 from asyncio.tasks import sleep
 from typing import Final
 
-from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.promotion.promotion import ANSWER_S
 from raftkafka.broker.links.controller.status.description import standstills
 from raftkafka.broker.links.controller.status.progress import places_of
@@ -36,7 +36,7 @@ POLL_S: Final = 0.2
 _ADVICE: Final = "leave out unused groups with --exclude-groups"
 
 
-def examine_link(found: Findings, follower: Follower) -> None:
+def examine_link(found: Findings, follower: LinkController) -> None:
     """The state of an existing link and its mirrors. May pause."""
     image, link = follower.site.store.image, follower.link
     if not _exists(follower):
@@ -52,7 +52,7 @@ def examine_link(found: Findings, follower: Follower) -> None:
         found.note("promotion", "a group coordinator here is not available, and a promotion waits for it")
 
 
-def examine_standstills(found: Findings, running: Follower) -> None:
+def examine_standstills(found: Findings, running: LinkController) -> None:
     """May pause."""
     if running.link.state is LinkState.ACTIVE:
         for name, why in sliced(standstills(running).items()):
@@ -81,11 +81,11 @@ def _lacks_leader(image: Image, topic: Topic) -> bool:
     return any(not image.is_active(each.leader) for each in sliced_rows(topic.partitions))
 
 
-def _exists(follower: Follower) -> bool:
+def _exists(follower: LinkController) -> bool:
     return follower.site.store.image.links.get(follower.link.name) == follower.link
 
 
-async def examine_transactions(found: Findings, follower: Follower, cluster: SourceCluster) -> None:
+async def examine_transactions(found: Findings, follower: LinkController, cluster: SourceCluster) -> None:
     """Watch the transactions that are open in the topics of an existing link, until they end or TRANSACTION_S is over."""
     if not _exists(follower):
         return

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced
 
 
-async def read_users(follower: Follower) -> list[str]:
+async def read_users(follower: LinkController) -> list[str]:
     """Raises ApiError."""
     return await follower.remote.source.scram_users()
 
 
 def examine(
     found: Findings,
-    follower: Follower,
+    follower: LinkController,
     rights: tuple[list[tuple[str, str]], list[str]] | ApiError,
     users: list[str] | ApiError,
 ) -> None:

@@ -10,17 +10,17 @@ import asyncio
 from collections.abc import Mapping, Sequence
 
 from raftkafka.broker.controller.context import ControllerContext
-from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.metadata.decide.available_brokers import available_brokers
 from raftkafka.metadata.disks.readings import Reading
 from raftkafka.model.disk_room import size_text
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.ports.source import Place, SourceTopic
+from raftkafka.ports.source import SourceTopic, TopicPartitionTuple
 
 
-async def read(follower: Follower) -> tuple[Mapping[int, Mapping[Place, int]], Reading]:
+async def read(follower: LinkController) -> tuple[Mapping[int, Mapping[TopicPartitionTuple, int]], Reading]:
     """The sizes of the source's logs by broker, and the disks here. Raises ApiError."""
     remote = follower.remote
     brokers = list((await remote.metadata([])).brokers)
@@ -32,7 +32,7 @@ def examine(
     found: Findings,
     site: ControllerContext,
     topics: Sequence[SourceTopic],
-    theirs: Mapping[int, Mapping[Place, int]],
+    theirs: Mapping[int, Mapping[TopicPartitionTuple, int]],
     ours: Reading,
 ) -> None:
     brokers = [each.node_id for each in available_brokers(ours.image)]

@@ -13,7 +13,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final, TypeVar
 
-from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.survey import configs, groups, limits, promotion, rights, room, topics
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.broker.turns import in_slices
@@ -36,7 +36,7 @@ _T = TypeVar("_T")
 class Survey:
     """One examination, with a follower that is not running."""
 
-    def __init__(self, follower: Follower) -> None:
+    def __init__(self, follower: LinkController) -> None:
         self._follower = follower
         self._found = Findings()
         self._now = asyncio.get_running_loop().time
@@ -55,7 +55,9 @@ class Survey:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"{servers} is this cluster, and a cluster cannot follow itself")
         return cluster
 
-    async def run(self, existing: list[str] | None = None, *, running: Follower | None = None) -> CheckLinkResponse:
+    async def run(
+        self, existing: list[str] | None = None, *, running: LinkController | None = None
+    ) -> CheckLinkResponse:
         """A creation passes `existing`, which receives the selected topics that this cluster has too. `running` is the
         follower of a link that exists. Raises ApiError.
         """
@@ -141,7 +143,7 @@ class Survey:
             async with self._within(USUAL_S):
                 await promotion.examine_transactions(found, follower, cluster)
 
-    async def _timed(self, step: Callable[[Follower], Awaitable[_T]], own: Follower) -> _T:
+    async def _timed(self, step: Callable[[LinkController], Awaitable[_T]], own: LinkController) -> _T:
         """For a step that a promotion repeats."""
         began = self._now()
         result = await step(own)
@@ -152,12 +154,14 @@ class Survey:
         return asyncio.timeout_at(min(self._now() + seconds, self._deadline))
 
     async def _apart(
-        self, brokers: Collection[tuple[str, int]], seconds: float, step: Callable[[Follower], Awaitable[_T]]
+        self, brokers: Collection[tuple[str, int]], seconds: float, step: Callable[[LinkController], Awaitable[_T]]
     ) -> _T | ApiError:
         """Run a step with a follower of its own, which begins at these brokers. Return its result or its failure."""
         link = self._follower.link
         servers = ",".join([f"[{host}]:{port}" for host, port in brokers])
-        own = Follower(self._follower.site, replace(link, settings=replace(link.settings, bootstrap_servers=servers)))
+        own = LinkController(
+            self._follower.site, replace(link, settings=replace(link.settings, bootstrap_servers=servers))
+        )
         try:
             async with self._within(seconds):
                 await own.remote.open()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from raftkafka.broker.links.controller.link_controller import Follower
+from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import links as decide
@@ -24,7 +24,9 @@ OLD_FORMAT: Final = (
 _NOWHERE: Final = 1 << 62
 
 
-async def examine(found: Findings, follower: Follower, cluster: SourceCluster, topics: Sequence[SourceTopic]) -> None:
+async def examine(
+    found: Findings, follower: LinkController, cluster: SourceCluster, topics: Sequence[SourceTopic]
+) -> None:
     """Raises ApiError."""
     await _absent(found, follower, cluster, topics)
     site = follower.site
@@ -50,7 +52,9 @@ async def examine(found: Findings, follower: Follower, cluster: SourceCluster, t
             found.refused(name, first, "Read")
 
 
-async def _absent(found: Findings, follower: Follower, cluster: SourceCluster, topics: Sequence[SourceTopic]) -> None:
+async def _absent(
+    found: Findings, follower: LinkController, cluster: SourceCluster, topics: Sequence[SourceTopic]
+) -> None:
     mirrors = {each.name: None for each in await follower.mirrors(MirrorState.COPYING)}
     absent = [each for each in dict.fromkeys(follower.selection.named_topics) | mirrors if each not in cluster.topics]
     for each in (await follower.remote.metadata(absent)).topics.values():
@@ -69,7 +73,7 @@ async def _absent(found: Findings, follower: Follower, cluster: SourceCluster, t
 
 
 async def examine_formats(
-    found: Findings, follower: Follower, cluster: SourceCluster, topics: Sequence[SourceTopic]
+    found: Findings, follower: LinkController, cluster: SourceCluster, topics: Sequence[SourceTopic]
 ) -> None:
     """Formats only rise, so the oldest batch of a log has its oldest format."""
     places = [(each.name, index) for each in topics for index in range(len(each.leaders))]

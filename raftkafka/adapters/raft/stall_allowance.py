@@ -19,7 +19,7 @@ HOLD_S: Final = 10.0
 """A slack lasts for this long plus its own length, unless another stall renews it."""
 
 
-class Backoff:
+class StallAllowance:
     """The slack for one node. Stalls below `stall_min_s` are ordinary jitter."""
 
     def __init__(self, *, stall_min_s: float) -> None:

@@ -36,7 +36,7 @@ class Dispatch(Protocol):
 
 
 @frozen
-class ConnectionSurroundings:
+class ConnectionContext:
     """The state that all connections of a listener share."""
 
     listener: str
