@@ -19,7 +19,7 @@ from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartit
 from raftkafka.client import Admin, AlterableConfig, ConfigResource, ResourceType
 from tests.conformance.cases import cases
 from tests.conformance.members import Members, Program
-from tests.conformance.workers import CLIENTS, FRANZ_GO, JAVA, TopicPartitionTuple, WorkLedger
+from tests.conformance.workers import CLIENTS, FRANZ_GO, JAVA, Place, WorkLedger
 from tests.support.cluster_fixtures import ClusterFactory
 from tests.support.clusters import Cluster, eventually
 from tests.support.kafka_clients import PATIENCE_S, Client
@@ -139,7 +139,7 @@ async def test_no_record_is_lost_or_revived_while_nodes_and_workers_are_killed(n
         groups = [await _group_with_dead_letters(scene, each) for each in CLIENTS]
         # With more workers than partitions, every partition has two, and need not wait for a dead one's session to end.
         programs = [each.start("a", "b", "c") for each in groups]
-        written: dict[TopicPartitionTuple, Message] = {}
+        written: dict[Place, Message] = {}
         async with _load(scene.producer, written):
             await _progress(groups, written)
             for node in cluster.node_ids:
@@ -178,7 +178,7 @@ async def _busy_program(group: Group, number: int) -> Program:
 
 
 @contextlib.asynccontextmanager
-async def _load(producer: Producer, written: dict[TopicPartitionTuple, Message]) -> AsyncIterator[None]:
+async def _load(producer: Producer, written: dict[Place, Message]) -> AsyncIterator[None]:
     errors: list[KafkaError] = []
 
     def delivered(error: KafkaError | None, message: Message) -> None:
@@ -205,7 +205,7 @@ async def _load(producer: Producer, written: dict[TopicPartitionTuple, Message])
     assert (await asyncio.to_thread(producer.flush, PATIENCE_S), errors) == (0, [])
 
 
-async def _progress(groups: Sequence[Group], written: Mapping[TopicPartitionTuple, Message]) -> None:
+async def _progress(groups: Sequence[Group], written: Mapping[Place, Message]) -> None:
     """Wait until each group has finished records of every partition that are written from now on."""
     names = [f"{TOPIC}:{at}" for at in range(PARTITIONS)]
     marks = {name: PROGRESS + sum(partition == name for partition, _ in written) for name in names}
@@ -231,7 +231,7 @@ def _letters(cluster: Cluster, group: str) -> Iterator[Message]:
                 unread.discard(message.partition())
 
 
-def _judge(group: Group, written: Mapping[TopicPartitionTuple, Message], letters: Sequence[Message]) -> None:
+def _judge(group: Group, written: Mapping[Place, Message], letters: Sequence[Message]) -> None:
     ledger, dead = group.ledger(), set()
     for letter in letters:
         headers = {name.removeprefix("__dlq.errors."): value.decode() for name, value in letter.headers()}

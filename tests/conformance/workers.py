@@ -12,7 +12,7 @@ JAVA: Final = java("4.4.0", "Workers")
 FRANZ_GO: Final = compiled("franz-go", "workers")
 CLIENTS: Final = (LIBRDKAFKA, JAVA, FRANZ_GO)
 
-TopicPartitionTuple = tuple[str, int]
+Place = tuple[str, int]
 """A record: its partition, written `TOPIC:NUMBER`, and its offset."""
 
 
@@ -32,8 +32,8 @@ class WorkLedger:
     """
 
     def __init__(self) -> None:
-        self.deliveries: dict[TopicPartitionTuple, list[Delivery]] = defaultdict(list)
-        self.confirmed: dict[TopicPartitionTuple, int] = {}
+        self.deliveries: dict[Place, list[Delivery]] = defaultdict(list)
+        self.confirmed: dict[Place, int] = {}
         """For each record, the number of the line that first confirmed its acceptance or rejection."""
         self.answers: dict[str, str] = {}
         self.running: set[str] = set()
@@ -67,9 +67,9 @@ class WorkLedger:
             case _:
                 assert event in ("confirmed", "warning"), line
 
-    def given_to(self, worker: str) -> set[TopicPartitionTuple]:
+    def given_to(self, worker: str) -> set[Place]:
         return {place for place, found in self.deliveries.items() if any(each.worker == worker for each in found)}
 
-    def accepted(self) -> set[TopicPartitionTuple]:
+    def accepted(self) -> set[Place]:
         """This includes acceptances whose confirmation was lost with a node or a worker."""
         return {place for place, found in self.deliveries.items() if any(each.verdict == "accept" for each in found)}

@@ -22,10 +22,10 @@ from tests.simulation.consumer_groups.history import (
     GroupHistory,
     Holding,
     OffsetRead,
+    Place,
     Revoked,
     Stint,
     Target,
-    TopicPartitionTuple,
 )
 from tests.simulation.consumer_groups.log import Entry, compacted
 from tests.simulation.consumer_groups.mutations import HUNTS
@@ -33,7 +33,7 @@ from tests.simulation.consumer_groups.scenario import SCENARIO
 from tests.simulation.consumer_groups.topics import Subscription
 
 E = ErrorCode
-PLACE = TopicPartitionTuple(TopicId(b"t" * 16), 0)
+PLACE = Place(TopicId(b"t" * 16), 0)
 ANN = Stint(label="ann", member_id="ann", instance_id="one", began_at=1.0, safe_until=9.0)
 BOB = Stint(label="bob", member_id="bob", began_at=2.0, safe_until=9.0)
 FIRST = Holding(stint=ANN, place=PLACE, asked_at=0.9, since=1.0, released_at=3.0)

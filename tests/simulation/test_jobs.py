@@ -10,7 +10,7 @@ import pytest
 from raftkafka.model.api.share_fetch import AcknowledgeType, Caution
 from raftkafka.model.errors import ErrorCode
 from tests.simulation.jobs import checks
-from tests.simulation.jobs.history import Attempt, Counted, Job, JobHistory, Kind, Life, TopicPartitionTuple
+from tests.simulation.jobs.history import Attempt, Counted, Job, JobHistory, Kind, Life, Place
 from tests.simulation.jobs.mutations import HUNTS
 from tests.simulation.jobs.scenario import SCENARIO
 from tests.simulation.shares.history import (
@@ -49,7 +49,7 @@ class Story:
 
     def begins(self, life: Life, at: float, offset: int, number: int = 1, caution: Caution = Caution.NONE) -> Attempt:
         self.gets(life, at, offset, number, caution)
-        attempt = Attempt(life=life, place=TopicPartitionTuple(0, offset), number=number, began_at=at, ended_at=at + 1)
+        attempt = Attempt(life=life, place=Place(0, offset), number=number, began_at=at, ended_at=at + 1)
         self.history.attempts.append(attempt)
         return attempt
 
@@ -167,11 +167,9 @@ def test_a_job_that_has_never_run_comes_with_a_second_count(story: Story, kinds:
     assert story.found() == found
 
 
-@pytest.mark.parametrize(("last_killer", "found"), [(TopicPartitionTuple(0, 1), {"J6"}), (None, set())])
-def test_a_healthy_job_is_lost_with_two_workers(
-    story: Story, last_killer: TopicPartitionTuple | None, found: set[str]
-) -> None:
-    for life, number, killer in ((story.ann, 1, TopicPartitionTuple(0, 1)), (story.bob, 2, last_killer)):
+@pytest.mark.parametrize(("last_killer", "found"), [(Place(0, 1), {"J6"}), (None, set())])
+def test_a_healthy_job_is_lost_with_two_workers(story: Story, last_killer: Place | None, found: set[str]) -> None:
+    for life, number, killer in ((story.ann, 1, Place(0, 1)), (story.bob, 2, last_killer)):
         life.ended_at, life.killer = story.begins(life, 2.0 * number, 0, number).ended_at, killer
     story.stores(3.1, 1, {0: Unfinished(1)})
     story.stores(5.1, 1)

@@ -9,7 +9,7 @@ from math import inf
 from typing import Final
 
 from raftkafka.model.errors import ErrorCode
-from tests.simulation.consumer_groups.history import Commit, GroupHistory, Holding, Stint, TopicPartitionTuple
+from tests.simulation.consumer_groups.history import Commit, GroupHistory, Holding, Place, Stint
 
 E = ErrorCode
 REFUSALS: Final = frozenset(
@@ -104,7 +104,7 @@ def one_per_instance(history: GroupHistory) -> Iterator[str]:
 
 def offsets_stay(history: GroupHistory) -> Iterator[str]:
     """G8 and I11. A read returns a commit that may have been stored, and that no acknowledged commit has replaced."""
-    commits: dict[TopicPartitionTuple, dict[int, Commit]] = defaultdict(dict)
+    commits: dict[Place, dict[int, Commit]] = defaultdict(dict)
     for commit in history.commits:
         commits[commit.holding.place][commit.offset] = commit
     for asked_at, at, place, offset in history.reads:
@@ -156,14 +156,14 @@ def _occupied_since(history: GroupHistory, at: float) -> float:
     return at
 
 
-def _by_place(holdings: Iterable[Holding]) -> dict[TopicPartitionTuple, list[Holding]]:
-    found: dict[TopicPartitionTuple, list[Holding]] = defaultdict(list)
+def _by_place(holdings: Iterable[Holding]) -> dict[Place, list[Holding]]:
+    found: dict[Place, list[Holding]] = defaultdict(list)
     for each in holdings:
         found[each.place].append(each)
     return found
 
 
-def _name(place: TopicPartitionTuple) -> str:
+def _name(place: Place) -> str:
     return f"{place.topic_id.hex()[:4]}-{place.partition}"
 
 

@@ -22,7 +22,7 @@ from raftkafka.model.api.group_members import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_GENERATION, NO_MEMBER, GenerationId, PartitionIndex
 from tests.simulation.consumer_groups.group import MOVED, Group
-from tests.simulation.consumer_groups.history import TopicPartitionTuple
+from tests.simulation.consumer_groups.history import Place
 from tests.simulation.consumer_groups.member import NOTHING, Member
 from tests.simulation.consumer_groups.topics import LASTING, PASSING, Subscription, some_subscription
 
@@ -40,7 +40,7 @@ class Classic(Member):
         self.is_cooperative = random.random() < 0.6
         self._is_fenced = False
         self._must_join = True
-        self._shared_out: list[TopicPartitionTuple] | None = None
+        self._shared_out: list[Place] | None = None
         """The partitions that existed when this member, as the leader, assigned them."""
 
     async def take_part(self) -> None:
@@ -114,7 +114,7 @@ class Classic(Member):
         is_late = self.stint is not None and self.stint.safe_until < self.group.now
         return is_late and self.instance_id is not None and generation > self.epoch + 1
 
-    async def _own(self, places: frozenset[TopicPartitionTuple]) -> None:
+    async def _own(self, places: frozenset[Place]) -> None:
         await asyncio.sleep(self._callback_s())
         self.owned = places
         self._hold(places, self.group.now)
@@ -183,13 +183,11 @@ class Classic(Member):
             protocols=(JoinGroupProtocol(name=PROTOCOL, metadata=consumer_protocol.encode_subscription(subscription)),),
         )
 
-    def _named(self, place: TopicPartitionTuple) -> tuple[str, PartitionIndex]:
+    def _named(self, place: Place) -> tuple[str, PartitionIndex]:
         return self.group.topics.name_of(place.topic_id), PartitionIndex(place.partition)
 
-    def _decoded(self, assignment: bytes) -> frozenset[TopicPartitionTuple]:
+    def _decoded(self, assignment: bytes) -> frozenset[Place]:
         """Without deleted topics, and without those that only a predecessor with the consumer protocol could read."""
         named = consumer_protocol.decode_assignment(assignment).partitions if assignment else ()
         id_of = self.group.topics.id_of
-        return frozenset(
-            TopicPartitionTuple(topic, at) for name, at in named if _EVERYTHING.covers(name) and (topic := id_of(name))
-        )
+        return frozenset(Place(topic, at) for name, at in named if _EVERYTHING.covers(name) and (topic := id_of(name)))

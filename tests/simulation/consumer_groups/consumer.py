@@ -28,7 +28,7 @@ from raftkafka.model.api.consumer_groups import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import MemberId, PartitionIndex
 from tests.simulation.consumer_groups.group import MOVED, Group
-from tests.simulation.consumer_groups.history import Revoked, TopicPartitionTuple
+from tests.simulation.consumer_groups.history import Place, Revoked
 from tests.simulation.consumer_groups.member import NOTHING, Member
 from tests.simulation.consumer_groups.topics import some_subscription
 
@@ -38,11 +38,11 @@ _FATAL: Final = frozenset({E.FENCED_INSTANCE_ID, E.UNRELEASED_INSTANCE_ID, E.GRO
 _OWNED: Final = "topic_partitions"
 
 
-def places_of(rows: Any) -> frozenset[TopicPartitionTuple]:
-    return frozenset(TopicPartitionTuple(each.topic_id, index) for each in rows for index in each.partitions)
+def places_of(rows: Any) -> frozenset[Place]:
+    return frozenset(Place(each.topic_id, index) for each in rows for index in each.partitions)
 
 
-def _rows_of(places: frozenset[TopicPartitionTuple]) -> tuple[TopicPartitions, ...]:
+def _rows_of(places: frozenset[Place]) -> tuple[TopicPartitions, ...]:
     return tuple(
         TopicPartitions(
             topic_id=topic, partitions=tuple(PartitionIndex(at) for of, at in sorted(places) if of == topic)
@@ -218,7 +218,7 @@ class Consumer(Member):
         self._count_holdings(self._told_at)
         self._woken.set()
 
-    def _wanted(self) -> frozenset[TopicPartitionTuple]:
+    def _wanted(self) -> frozenset[Place]:
         """What the application would get of the last assignment."""
         if self.style != "raftkafka":
             return self._target

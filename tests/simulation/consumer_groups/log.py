@@ -16,7 +16,7 @@ from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_pairs
 from raftkafka.record.markers import read_marker
 from tests.simulation.consumer_groups.group import Group
-from tests.simulation.consumer_groups.history import Target, TopicPartitionTuple
+from tests.simulation.consumer_groups.history import Place, Target
 from tests.simulation.mutations import _replaced
 
 CLASSIC_GROUP: Final = 2
@@ -94,13 +94,13 @@ def _note(batch: list[Entry], group: Group) -> None:
     actions["downgrades with members"] += bool(deleted[GROUP_EPOCH] and deleted[MEMBER] > 1 and written[CLASSIC_GROUP])
 
 
-def _places(value: bytes | None) -> frozenset[TopicPartitionTuple]:
+def _places(value: bytes | None) -> frozenset[Place]:
     if value is None:
         return frozenset()
     reader = FlexibleReader(value)
-    places: list[TopicPartitionTuple] = []
+    places: list[Place] = []
     for _ in range(reader.count(16)):
         topic_id = TopicId(reader.uuid())
-        places += [TopicPartitionTuple(topic_id, each) for each in reader.int32s()]
+        places += [Place(topic_id, each) for each in reader.int32s()]
         reader.end_of_structure()
     return frozenset(places)

@@ -10,10 +10,10 @@ from random import Random
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_MEMBER
 from tests.simulation.consumer_groups.group import Group, Link
-from tests.simulation.consumer_groups.history import EpochSeen, Fenced, Holding, Stint, TopicPartitionTuple
+from tests.simulation.consumer_groups.history import EpochSeen, Fenced, Holding, Place, Stint
 from tests.simulation.consumer_groups.topics import Subscription, some_subscription
 
-NOTHING: frozenset[TopicPartitionTuple] = frozenset()
+NOTHING: frozenset[Place] = frozenset()
 
 
 class Member(ABC):
@@ -33,7 +33,7 @@ class Member(ABC):
         self.epoch = 0
         self.stint: Stint | None = None
         self.owned = NOTHING
-        self.held: dict[TopicPartitionTuple, Holding] = {}
+        self.held: dict[Place, Holding] = {}
         self.is_leaving = False
         self._woken = asyncio.Event()
 
@@ -75,7 +75,7 @@ class Member(ABC):
             self.group.history.epochs.append(EpochSeen(asked_at, self.group.now, self.stint, epoch))
         self.epoch = epoch
 
-    def _hold(self, places: frozenset[TopicPartitionTuple], asked_at: float) -> None:
+    def _hold(self, places: frozenset[Place], asked_at: float) -> None:
         """From now on, the member holds exactly these partitions."""
         group = self.group
         for place in self.held.keys() - places:

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from raftkafka.client import Admin, NewPartitions
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.ids import TopicId
-from tests.simulation.consumer_groups.history import TopicPartitionTuple
+from tests.simulation.consumer_groups.history import Place
 from tests.simulation.world import World
 
 LASTING: Final = ("orders", "payments")
@@ -66,17 +66,12 @@ class Topics:
         topic = self.world.newest_image.topic_by_name(name)
         return None if topic is None else topic.topic_id
 
-    def places(self, subscription: Subscription) -> list[TopicPartitionTuple]:
+    def places(self, subscription: Subscription) -> list[Place]:
         image = self.world.newest_image
         found = [image.topic_by_name(name) for name in (*LASTING, PASSING, RETURNING) if subscription.covers(name)]
-        return [
-            TopicPartitionTuple(each.topic_id, at)
-            for each in found
-            if each is not None
-            for at in range(len(each.partitions))
-        ]
+        return [Place(each.topic_id, at) for each in found if each is not None for at in range(len(each.partitions))]
 
-    def text(self, places: frozenset[TopicPartitionTuple]) -> str:
+    def text(self, places: frozenset[Place]) -> str:
         return " ".join(f"{self.name_of(topic)}:{topic.hex()[:4]}-{at}" for topic, at in sorted(places)) or "nothing"
 
     async def create(self) -> None:

@@ -9,7 +9,7 @@ from typing import Final
 
 from raftkafka.model.api.share_fetch import AcknowledgeType
 from tests.simulation.jobs.evidence import JobEvidence
-from tests.simulation.jobs.history import JobHistory, Kind, TopicPartitionTuple
+from tests.simulation.jobs.history import JobHistory, Kind, Place
 from tests.simulation.jobs.periods import overlaps, united
 from tests.simulation.shares import checks as shares
 from tests.simulation.shares.checks import SHOWN_MAX, time_of
@@ -50,7 +50,7 @@ def counts_agree(of: JobEvidence) -> Iterator[str]:
                 break
 
 
-def _fates(of: JobEvidence, place: TopicPartitionTuple) -> set[str]:
+def _fates(of: JobEvidence, place: Place) -> set[str]:
     """The ways in which the history allows this job to have ended."""
     ending, partition = of.endings[place], of.partitions[place.partition]
     if ending.has_failed:

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from raftkafka.model.api.share_fetch import AcknowledgeType, Caution
 from raftkafka.model.errors import ErrorCode
-from tests.simulation.jobs.history import Attempt, Job, JobHistory, Life, TopicPartitionTuple
+from tests.simulation.jobs.history import Attempt, Job, JobHistory, Life, Place
 from tests.simulation.jobs.periods import Period, without
 from tests.simulation.shares.evidence import Ending, Evidence
 from tests.simulation.shares.history import Delivered
@@ -43,22 +43,22 @@ class JobEvidence:
         self.rules = shares.rules
         self.partitions = {each: Evidence(shares, each) for each in sorted(shares.logs)}
         self.jobs = {
-            TopicPartitionTuple(partition, offset): Job.decode(record.value or b"")
+            Place(partition, offset): Job.decode(record.value or b"")
             for partition, of in self.partitions.items()
             for offset, record in enumerate(of.log)
         }
-        self.attempts: dict[TopicPartitionTuple, list[Attempt]] = defaultdict(list)
+        self.attempts: dict[Place, list[Attempt]] = defaultdict(list)
         for attempt in history.attempts:
             self.attempts[attempt.place].append(attempt)
-        self.endings: dict[TopicPartitionTuple, Ending] = {}
+        self.endings: dict[Place, Ending] = {}
         """The first of each job."""
         for partition, of in self.partitions.items():
             for ending in of.endings():
-                self.endings.setdefault(TopicPartitionTuple(partition, ending.offset), ending)
+                self.endings.setdefault(Place(partition, ending.offset), ending)
         self._lives = {each.name: each for each in history.lives}
         self.holdings = {place: self._holdings(place) for place in self.jobs}
 
-    def _holdings(self, place: TopicPartitionTuple) -> list[Holding]:
+    def _holdings(self, place: Place) -> list[Holding]:
         of, found = self.partitions[place.partition], []
         deliveries = of.deliveries.get(place.offset, [])
         for index, delivery in enumerate(deliveries):
@@ -82,7 +82,7 @@ class JobEvidence:
         own = [each for each in self.holdings[attempt.place] if each.life is attempt.life]
         return [each for each in own if each.delivery.call.at <= attempt.began_at][-1].is_suspect
 
-    def waits(self, place: TopicPartitionTuple) -> list[Period]:
+    def waits(self, place: Place) -> list[Period]:
         """The times at which the job could have been started, whether it was at the broker or in a worker."""
         of, ending = self.partitions[place.partition], self.endings.get(place)
         since = max(of.log[place.offset].at, self.history.shares.created_at.get(place.partition, 0.0) + DISCOVERY_S)

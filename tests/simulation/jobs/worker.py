@@ -9,7 +9,7 @@ from random import Random
 from typing import Final
 
 from raftkafka.client import RejectRecord, ShareConsumer, ShareRecord
-from tests.simulation.jobs.history import Attempt, Job, JobHistory, Kind, Life, TopicPartitionTuple
+from tests.simulation.jobs.history import Attempt, Job, JobHistory, Kind, Life, Place
 from tests.simulation.jobs.tap import Tap
 from tests.simulation.loop import Incarnation
 from tests.simulation.shares.queue import GROUP, TOPIC, Queue
@@ -90,7 +90,7 @@ class Worker:
         queue, job, place = (
             self._queue,
             Job.decode(record.value or b""),
-            TopicPartitionTuple(record.partition, record.offset),
+            Place(record.partition, record.offset),
         )
         if not self.process.alive:  # another handler has killed the process within this callback
             await asyncio.Future()

@@ -10,7 +10,7 @@ from typing import Final
 
 from raftkafka.model.api.links import MirrorState
 from raftkafka.model.topics import OFFSETS_TOPIC
-from tests.simulation.links.history import Batch, Line, LinkHistory, Promotion, TopicPartitionTuple
+from tests.simulation.links.history import Batch, Line, LinkHistory, Place, Promotion
 from tests.simulation.links.lines import commits_of, copied, decided, has_diverged, records_of, superseded
 from tests.simulation.links.writers import OF_TARGET
 from tests.simulation.transactions.history import Outcome
@@ -18,13 +18,13 @@ from tests.simulation.transactions.history import Outcome
 _OWN: Final = OF_TARGET.encode()
 
 
-def _copies(history: LinkHistory) -> Iterator[tuple[TopicPartitionTuple, Line]]:
+def _copies(history: LinkHistory) -> Iterator[tuple[Place, Line]]:
     for place, lines in history.target.items():
         if lines and not place[0].startswith("__"):
             yield place, lines[0]
 
 
-def _cleanly_promoted(history: LinkHistory) -> Iterator[tuple[Promotion, TopicPartitionTuple, Line]]:
+def _cleanly_promoted(history: LinkHistory) -> Iterator[tuple[Promotion, Place, Line]]:
     for promotion in history.promotions:
         for place, line in _copies(history):
             if not promotion.is_forced and place[0] in promotion.topics:
@@ -40,7 +40,7 @@ def _from_source(line: Line, deleted_below: int) -> list[Batch]:
     return batches
 
 
-def _removable(history: LinkHistory, place: TopicPartitionTuple, batches: list[Batch]) -> set[int]:
+def _removable(history: LinkHistory, place: Place, batches: list[Batch]) -> set[int]:
     removable = set(range(history.deleted_below.get(place, 0)))
     return removable | superseded(batches) if place[0] in history.compacted else removable
 
@@ -53,7 +53,7 @@ def same_batches(history: LinkHistory) -> Iterator[str]:
             yield f"L1: {place}: {faults[-1]}"
 
 
-def _differences(history: LinkHistory, place: TopicPartitionTuple, ours: list[Batch], original: Line) -> Iterator[str]:
+def _differences(history: LinkHistory, place: Place, ours: list[Batch], original: Line) -> Iterator[str]:
     theirs = {each.base_offset: each for each in original.batches}
     lacks_markers = place[0] in history.without_markers
     for batch in ours:

@@ -8,7 +8,7 @@ from typing import Any
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.links import DescribedLink, MirrorState
 from raftkafka.model.topics import OFFSETS_TOPIC
-from tests.simulation.links.history import Line, TopicPartitionTuple
+from tests.simulation.links.history import Line, Place
 from tests.simulation.links.lines import commits_of, decided, has_diverged
 from tests.simulation.links.sites import EVENTS, LEDGER, Sites, places_of
 from tests.simulation.links.source_operator import CONFIG
@@ -70,10 +70,10 @@ def has_open_transaction(sites: Sites) -> bool:
     return any(decided(each.batches)[1] for each in lines)
 
 
-def _latest_offsets(lines: list[Line]) -> dict[tuple[str, TopicPartitionTuple], int]:
+def _latest_offsets(lines: list[Line]) -> dict[tuple[str, Place], int]:
     return {(each.group, each.place): each.offset for line in lines for each in commits_of(line)}
 
 
-def _log_start(world: World, place: TopicPartitionTuple) -> int:
+def _log_start(world: World, place: Place) -> int:
     replicas = [each for node in world.nodes.values() for each in node.partitions() if each.name == place]
     return max([each.earliest_offset for each in replicas if each.is_leader], default=0)

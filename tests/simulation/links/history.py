@@ -10,7 +10,7 @@ from typing import NamedTuple
 from raftkafka.model.api.links import MirrorState, PromotedPartition
 from tests.simulation.transactions.history import TxnHistory
 
-TopicPartitionTuple = tuple[str, int]
+Place = tuple[str, int]
 """A topic's name and a partition."""
 Pair = tuple[int, bytes | None]
 """A record's offset and value."""
@@ -69,7 +69,7 @@ class Promotion(NamedTuple):
 class Written(NamedTuple):
     """The target acknowledged these values, from `offset` on."""
 
-    place: TopicPartitionTuple
+    place: Place
     offset: int
     values: tuple[bytes, ...]
 
@@ -78,7 +78,7 @@ class Read(NamedTuple):
     """The records of one response of the target."""
 
     at: float
-    place: TopicPartitionTuple
+    place: Place
     is_read_committed: bool
     records: tuple[Pair, ...]
 
@@ -95,12 +95,12 @@ class Content(NamedTuple):
 
 @dataclass(kw_only=True)
 class LinkHistory:
-    source: dict[TopicPartitionTuple, list[Line]] = field(default_factory=lambda: defaultdict(list))
-    target: dict[TopicPartitionTuple, list[Line]] = field(default_factory=lambda: defaultdict(list))
+    source: dict[Place, list[Line]] = field(default_factory=lambda: defaultdict(list))
+    target: dict[Place, list[Line]] = field(default_factory=lambda: defaultdict(list))
     compacted: set[str] = field(default_factory=set)
     without_markers: set[str] = field(default_factory=set)
     """The topics whose markers compaction may remove during the run."""
-    deleted_below: dict[TopicPartitionTuple, int] = field(default_factory=dict)
+    deleted_below: dict[Place, int] = field(default_factory=dict)
     """The highest offset that DeleteRecords has named at the source, with or without a response."""
     rewritten: set[str] = field(default_factory=set)
     """The topics that the source has deleted, or in which it has lost committed records."""
@@ -115,8 +115,8 @@ class LinkHistory:
     new_producer_ids: list[int] = field(default_factory=list)
     """The ids that the target gave out after the promotion."""
     reads: list[Read] = field(default_factory=list)
-    contents: dict[TopicPartitionTuple, Content] = field(default_factory=dict)
-    group_offsets: dict[tuple[str, TopicPartitionTuple], int] | None = None
+    contents: dict[Place, Content] = field(default_factory=dict)
+    group_offsets: dict[tuple[str, Place], int] | None = None
     """The target's answers at the end."""
     behind: list[str] = field(default_factory=list)
     """What the link did not do in time once the faults had ended."""

@@ -20,7 +20,7 @@ from raftkafka.record.header import BatchHeader, iter_headers
 from raftkafka.record.iterate import decode_pairs
 from raftkafka.record.markers import read_marker
 from tests.simulation.disk import SimFile
-from tests.simulation.links.history import Batch, Line, TopicPartitionTuple
+from tests.simulation.links.history import Batch, Line, Place
 from tests.simulation.links.sites import FRAIL, Sites
 from tests.simulation.loop import OWNER
 
@@ -33,9 +33,9 @@ class Ledger:
         self._sites = sites
         self._history = sites.history
         self._target_hosts = {node.host for node in sites.target.nodes.values()}
-        self._logs: dict[tuple[str, TopicPartitionTuple], list[Batch]] = defaultdict(list)
+        self._logs: dict[tuple[str, Place], list[Batch]] = defaultdict(list)
         """What each host has written last at each offset."""
-        self._known: dict[tuple[bool, TopicPartitionTuple, bytes], Batch] = {}
+        self._known: dict[tuple[bool, Place, bytes], Batch] = {}
 
     @contextlib.contextmanager
     def copying(self) -> Iterator[None]:
@@ -64,7 +64,7 @@ class Ledger:
         ):
             yield
 
-    def _note_write(self, host: str, place: TopicPartitionTuple, written: bytes) -> None:
+    def _note_write(self, host: str, place: Place, written: bytes) -> None:
         log, is_target = self._logs[host, place], host in self._target_hosts
         for position, header in iter_headers(written):
             raw = written[position : position + header.batch_size]
@@ -74,7 +74,7 @@ class Ledger:
                 log.pop()
             log.append(batch)
 
-    def _decoded(self, place: TopicPartitionTuple, raw: bytes, header: BatchHeader) -> Batch:
+    def _decoded(self, place: Place, raw: bytes, header: BatchHeader) -> Batch:
         marker = read_marker(raw) if header.is_control else None
         return Batch(
             base_offset=header.base_offset,

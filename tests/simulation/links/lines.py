@@ -8,7 +8,7 @@ from struct import unpack_from
 from typing import NamedTuple
 
 from raftkafka.model.api.links import MirrorState
-from tests.simulation.links.history import Batch, Line, LinkHistory, TopicPartitionTuple
+from tests.simulation.links.history import Batch, Line, LinkHistory, Place
 
 
 class Commit(NamedTuple):
@@ -17,7 +17,7 @@ class Commit(NamedTuple):
     written_at: float
     at: float
     group: str
-    place: TopicPartitionTuple
+    place: Place
     offset: int
 
 
@@ -50,7 +50,7 @@ def copied(line: Line) -> list[Batch]:
     return [each for each in line.batches if each.state is not MirrorState.PROMOTED]
 
 
-def has_diverged(history: LinkHistory, place: TopicPartitionTuple) -> bool:
+def has_diverged(history: LinkHistory, place: Place) -> bool:
     """Whether the target has copied a record that the source's current log has never had at that offset."""
     there = records_of(history.source[place][-1].batches)
     return any(there.get(offset) != value for offset, value in records_of(copied(history.target[place][0])).items())

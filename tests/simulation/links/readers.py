@@ -12,7 +12,7 @@ from raftkafka.model.errors import ErrorCode, RaftKafkaError
 from raftkafka.model.ids import Offset, PartitionIndex
 from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_pairs
-from tests.simulation.links.history import Content, Pair, Read, TopicPartitionTuple
+from tests.simulation.links.history import Content, Pair, Place, Read
 from tests.simulation.links.sites import LEDGER, Sites, places_of
 from tests.simulation.transactions.client import Kind, Links
 
@@ -26,7 +26,7 @@ class Reader:
     async def follow(self) -> None:
         """Read new records until cancelled."""
         sites, random = self._sites, self._random
-        positions: dict[tuple[TopicPartitionTuple, bool], int] = {}
+        positions: dict[tuple[Place, bool], int] = {}
         while True:
             await asyncio.sleep(random.expovariate(5))
             if places := places_of(sites.target) + places_of(sites.target, LEDGER):
@@ -35,12 +35,12 @@ class Reader:
                 if answer is not None and records:
                     sites.history.reads.append(Read(sites.now, place, is_read_committed, tuple(records)))
 
-    async def read_all(self, place: TopicPartitionTuple) -> Content:
+    async def read_all(self, place: Place) -> Content:
         _, committed = await self._to_the_end(place, is_read_committed=True)
         last, uncommitted = await self._to_the_end(place, is_read_committed=False)
         return Content(last.log_start_offset, last.last_stable_offset, last.high_watermark, uncommitted, committed)
 
-    async def _to_the_end(self, place: TopicPartitionTuple, *, is_read_committed: bool) -> tuple[Any, tuple[Pair, ...]]:
+    async def _to_the_end(self, place: Place, *, is_read_committed: bool) -> tuple[Any, tuple[Pair, ...]]:
         found: list[Pair] = []
         position = 0
         while True:
@@ -51,9 +51,7 @@ class Reader:
             elif position >= (answer.last_stable_offset if is_read_committed else answer.high_watermark):
                 return answer, tuple(found)
 
-    async def _fetch(
-        self, place: TopicPartitionTuple, position: int, is_read_committed: bool
-    ) -> tuple[Any, list[Pair], int]:
+    async def _fetch(self, place: Place, position: int, is_read_committed: bool) -> tuple[Any, list[Pair], int]:
         """The answer, or None after an error; its records; and the next position."""
         target = self._sites.target
         topic = target.newest_image.topic_by_name(place[0])

@@ -21,7 +21,7 @@ from raftkafka.model.settings.values import (
     ReplicaSettings,
     TransactionSettings,
 )
-from tests.simulation.links.history import Ending, LinkHistory, TopicPartitionTuple
+from tests.simulation.links.history import Ending, LinkHistory, Place
 from tests.simulation.transactions import client
 from tests.simulation.world import World
 
@@ -145,12 +145,12 @@ class Sites:
         topic = self.target.newest_image.topic_by_name(name)
         return None if topic is None or topic.mirror is None else topic.mirror.state
 
-    def source_end(self, place: TopicPartitionTuple) -> int:
+    def source_end(self, place: Place) -> int:
         lines = self.history.source.get(place)
         return lines[-1].end if lines else 0
 
 
-def places_of(world: World, *names: str) -> list[TopicPartitionTuple]:
+def places_of(world: World, *names: str) -> list[Place]:
     """The partitions of these topics, or of all that are not internal, in the newest image of any node."""
     topics = sorted(world.newest_image.topics.values(), key=lambda each: each.name)
     wanted = [each for each in topics if (each.name in names if names else not each.name.startswith("__"))]

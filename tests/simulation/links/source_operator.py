@@ -15,7 +15,7 @@ from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOp
 from raftkafka.model.errors import ErrorCode, RaftKafkaError
 from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclResourceType
 from tests.simulation.links.faults import SiteFaults
-from tests.simulation.links.history import TopicPartitionTuple
+from tests.simulation.links.history import Place
 from tests.simulation.links.sites import EVENTS, FRAIL, LATE, LEDGER, SCRATCH, Sites, admin_of, insist, places_of
 from tests.simulation.links.writers import Idempotent
 
@@ -85,7 +85,7 @@ class SourceOperator:
         place = random.choice(places_of(sites.source, *({EVENTS, LEDGER} - sites.history.compacted)))
         await self.delete_below(place, random.choice([end := sites.source_end(place), random.randint(0, end)]))
 
-    async def delete_below(self, place: TopicPartitionTuple, offset: int) -> None:
+    async def delete_below(self, place: Place, offset: int) -> None:
         sites = self._sites
         sites.history.deleted_below[place] = max(offset, sites.history.deleted_below.get(place, 0))
         sites.did("deletions of records", f"{place} below {offset}")

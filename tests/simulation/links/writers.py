@@ -22,7 +22,7 @@ from raftkafka.model.errors import ErrorCode, RaftKafkaError
 from raftkafka.model.ids import PartitionIndex
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import GZIP, LZ4, NO_COMPRESSION
-from tests.simulation.links.history import TopicPartitionTuple, Written
+from tests.simulation.links.history import Place, Written
 from tests.simulation.links.sites import LEDGER, Sites, admin_of, insist, places_of
 from tests.simulation.transactions.client import AbortableError, Client, FencedError, GaveUpError, Kind, Links
 from tests.simulation.transactions.history import TxnHistory
@@ -51,7 +51,7 @@ class Idempotent:
         self._name = name.encode()
         self._links = Links(world, Kind(random.random() < 0.5, 2), random)
         self._numbers = count()
-        self._sequences: Counter[TopicPartitionTuple] = Counter()
+        self._sequences: Counter[Place] = Counter()
         self.producer_id = -1
 
     async def init(self) -> None:
@@ -62,7 +62,7 @@ class Idempotent:
                     self.producer_id = (await self._links.ask(node_id, InitProducerId())).producer_id
             await asyncio.sleep(0.05)
 
-    async def write(self, place: TopicPartitionTuple) -> tuple[E, Written]:
+    async def write(self, place: Place) -> tuple[E, Written]:
         random, now_ms = self._random, int(self._world.client_clock.now_ms())
         values = tuple([b"%s/%d" % (self._name, next(self._numbers)) for _ in range(random.randint(1, 4))])
         batch = encode_records(
@@ -82,7 +82,7 @@ class Idempotent:
             may_be_stored |= code in (E.NETWORK_EXCEPTION, E.REQUEST_TIMED_OUT, E.NOT_LEADER_OR_FOLLOWER)
             await asyncio.sleep(random.uniform(0.05, 0.3))
 
-    async def _send(self, place: TopicPartitionTuple, batch: bytearray) -> tuple[E, int]:
+    async def _send(self, place: Place, batch: bytearray) -> tuple[E, int]:
         topic = self._world.newest_image.topic_by_name(place[0])
         if topic is None or (leader := topic.partitions[place[1]].leader) < 0:
             return E.LEADER_NOT_AVAILABLE, -1
@@ -166,7 +166,7 @@ async def produce_here(sites: Sites, producer: Idempotent, random: Random, is_ov
         await asyncio.sleep(random.expovariate(5))
 
 
-async def write_here(sites: Sites, producer: Idempotent, place: TopicPartitionTuple) -> E:
+async def write_here(sites: Sites, producer: Idempotent, place: Place) -> E:
     code, written = await producer.write(place)
     if code is E.NONE:
         sites.history.written.append(written)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from tests.simulation.links.history import TopicPartitionTuple
+from tests.simulation.links.history import Place
 
 Value = float | None
 """A quota's rate, 1 for an ACL that exists, and None for either if it does not."""
@@ -68,7 +68,7 @@ class Sight(NamedTuple):
 
     at: float
     link: str
-    place: TopicPartitionTuple
+    place: Place
     missing_s: float
     still_s: float
     lag: int

@@ -9,7 +9,7 @@ from random import Random
 from typing import Final
 
 from raftkafka.model.api.links import DescribedLink, LinkState, MirrorState
-from tests.simulation.links.history import TopicPartitionTuple
+from tests.simulation.links.history import Place
 from tests.simulation.links.sites import places_of
 from tests.simulation.standby.history import Alarm, Sight
 from tests.simulation.standby.sites import Link, Sites
@@ -29,7 +29,7 @@ class _Copy:
     """The ends of the source that the copy has not reached, each with the time when it was first seen."""
 
 
-def _end(world: World, place: TopicPartitionTuple) -> int:
+def _end(world: World, place: Place) -> int:
     if (topic := world.newest_image.topic_by_name(place[0])) is None:
         return 0
     key = topic.topic_id, place[1]
@@ -42,7 +42,7 @@ class Watch:
         self._sites = sites
         self._warden = warden
         self._random = random
-        self._copies: dict[str, dict[TopicPartitionTuple, _Copy]] = defaultdict(dict)
+        self._copies: dict[str, dict[Place, _Copy]] = defaultdict(dict)
         self._lagged_at = 0.0
 
     async def keep_sampling(self) -> None:
@@ -71,7 +71,7 @@ class Watch:
             if copy.missing and now - copy.missing[0][0] > CAUGHT_UP_S:
                 self._lagged_at = now
 
-    def lacking(self, link: Link) -> list[TopicPartitionTuple]:
+    def lacking(self, link: Link) -> list[Place]:
         self._sample(link)
         return [place for place, copy in self._copies[link.name].items() if copy.missing]
 
@@ -98,7 +98,7 @@ class Watch:
         sites.history.alarms += [Alarm(asked_at, link.name, calm_s, each) for each in self.alarms(status)]
         return status
 
-    def _told(self, status: DescribedLink, place: TopicPartitionTuple) -> tuple[int, str | None]:
+    def _told(self, status: DescribedLink, place: Place) -> tuple[int, str | None]:
         """The lag and the reason. A problem with a right explains no standstill."""
         reasons = [each for each in status.problems if not self._warden.is_about_rights(each)]
         reasons += ["the link is paused"] * (status.state is LinkState.PAUSED)
