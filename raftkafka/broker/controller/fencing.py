@@ -17,6 +17,7 @@ from raftkafka.broker.controller.leadership import Leadership
 from raftkafka.broker.controller.liveness import BrokerLiveness
 from raftkafka.broker.controller.service import Service, Submit
 from raftkafka.broker.controller.session_timer import SessionTimer
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.jobs.problems import loop_time
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
@@ -144,6 +145,7 @@ class Fencing(Service):
     async def _investigate(self, node_id: NodeId) -> None:
         try:
             while self._leadership.is_active and self._suspected[node_id]:
+                runner.progressed()
                 self._suspected[node_id] -= 1
                 broker = self._store.image.brokers.get(node_id)
                 if broker is None or broker.fenced:

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.controller.service import Service
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
@@ -59,13 +59,11 @@ class LeaderBalance(Service):
             self._task = None
 
     async def _repeat(self) -> None:
-        while True:
-            await sleep(self._settings.leader_imbalance_check_interval_s)
-            try:
-                await self.restore(self._settings.leader_imbalance_per_broker_percentage)
-            except ApiError as error:
-                # The outcome of the last entry does not matter: the next check starts from the current image.
-                _log.info("leaders are not balanced: %s", error)
+        interval_s = self._settings.leader_imbalance_check_interval_s
+        check = partial(self.restore, self._settings.leader_imbalance_per_broker_percentage)
+        await runner.pause(interval_s)
+        # The outcome of a failed entry does not matter: the next check starts from the current image.
+        await runner.repeat(check, every_s=interval_s, on=(ApiError,), grace_s=interval_s)
 
     async def restore(self, percentage: int = 0) -> None:
         """Return their preferred leaderships to the brokers that lack more than `percentage` of them.
@@ -78,7 +76,9 @@ class LeaderBalance(Service):
             some = [
                 TopicIdPartition(each.topic_id, each.partition) for each in planned[first : first + CHANGES_PER_ENTRY]
             ]
-            if moved := await self._restore_some(some):
+            moved = await self._restore_some(some)
+            runner.progressed()
+            if moved:
                 _log.info("moved %d leaderships to their preferred replicas", moved)
 
     async def _restore_some(self, keys: list[TopicIdPartition]) -> int:

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Final
 
 from raftkafka.broker.controller.disk_watch import DiskWatch, pace
 from raftkafka.broker.controller.queue import Decide
+from raftkafka.broker.jobs import runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata import reassignment
@@ -23,6 +25,7 @@ from raftkafka.metadata.disks.obstacles import Obstacle, stuck_copies
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.moves import Move, Sizes
 from raftkafka.model.api import Response
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.disk_room import size_text
 from raftkafka.model.errors import ApiError
 from raftkafka.model.ids import NodeId, TopicIdPartition
@@ -32,30 +35,34 @@ _log = logging.getLogger("raftkafka.controller")
 
 LOOK_S: Final = 1.0
 IDLE_S: Final = 3_600.0
-BAR_MIN_S: Final = 10.0
-BAR_MAX_S: Final = 600.0
-"""After a withdrawal the broker gets no move for a time, which doubles up to this limit while withdrawals recur."""
-REPEAT_S: Final = 300.0
+BARS: Final = Backoff(first_s=10.0, max_s=600.0)
+"""After a withdrawal the broker gets no move for a time, which doubles while withdrawals recur."""
 
 _Targets = dict[TopicIdPartition, tuple[NodeId, ...]]
 
 
 class Notice:
-    """The current obstacle of a job. It is logged when it changes, and every REPEAT_S while it lasts."""
+    """What the moves of one kind of task wait for. It is a problem of the node while it lasts."""
 
-    def __init__(self) -> None:
+    def __init__(self, kind: TaskKind) -> None:
         self.obstacle: Obstacle | None = None
-        self._logged = ("", 0.0)
+        self._key = ProblemKey(kind, "moves of replicas")
+        self._problems = node_problems()
 
     def set(self, obstacle: Obstacle | None) -> None:
-        self.obstacle, now = obstacle, asyncio.get_running_loop().time()
-        if obstacle is not None and (obstacle.need != self._logged[0] or now >= self._logged[1] + REPEAT_S):
-            self._logged = obstacle.need, now
-            _log.warning("moves of replicas are waiting for %s", obstacle)
+        """Note the obstacle that the latest look has found, if any."""
+        self.obstacle = obstacle
+        if obstacle is None:
+            self._problems.solve(self._key)
+            return
+        self._problems.note(self._key, f"they are waiting for {obstacle}", grace_s=runner.GRACE_S)
+        job = runner.current_job()
+        if job is not None:
+            runner.attach(job, self._key)
 
 
 class MoveGuard:
-    """For one term of office."""
+    """Withdraws the moves that would fill a disk, for one Raft term."""
 
     def __init__(
         self, *, store: MetadataStore, disks: DiskWatch, submit: Callable[[Decide], Awaitable[Response]]
@@ -67,9 +74,9 @@ class MoveGuard:
         # The image does not say who began a move, so a new controller adopts all that run under its throttle.
         self._inherited = store.image if store.image.upkeep.throttled_rate else None
         self._own: _Targets = {}
-        self._bars: dict[NodeId, tuple[float, float]] = {}
-        """The end and the length of each broker's last bar."""
-        self.notice = Notice()
+        self._bars: dict[NodeId, tuple[float, int]] = {}
+        """The end of each broker's last bar, and how many bars it has had in a row."""
+        self.notice = Notice(TaskKind.MOVE_GUARD)
         self.sizes: Sizes = {}
 
     def adopt(self, moves: Iterable[Move]) -> None:
@@ -90,18 +97,15 @@ class MoveGuard:
         if self._inherited is not None:
             inherited = await in_slices(_targets, self._inherited)
             self._own, self._inherited = inherited | self._own, None
-        while True:
-            try:
-                await self._look(self._store.image)
-            except ApiError as error:
-                _log.info("moves could not be withdrawn yet: %s", error)
-            await sleep(LOOK_S * pace(self._store.image))
+        await runner.repeat(self._look, every_s=lambda: LOOK_S * pace(self._store.image), on=(ApiError,))
 
-    async def _look(self, image: Image) -> None:
+    async def _look(self) -> None:
+        image = self._store.image
         if not (targets := await in_slices(_targets, image)):
             self.notice.set(None)
             self.sizes = {}
-            await self._store.wait_for(lambda now: now.topics is not image.topics, timeout_s=IDLE_S)
+            runner.succeeded()
+            await runner.idle(self._store.wait_for(lambda now: now.topics is not image.topics, timeout_s=IDLE_S))
             return
         reading = await self._disks.read()
         forecast = await in_slices(Forecast, self._store.image, reading, ahead_s=WITHDRAW_AHEAD_S)
@@ -115,10 +119,7 @@ class MoveGuard:
     async def _withdraw(self, forecast: Forecast, copies: list[Copy], targets: _Targets) -> None:
         now = self._now()
         for node_id, disk in {each.node_id: forecast.disk_of(each) for each in copies}.items():
-            until, length_s = self._bars.get(node_id, (float("-inf"), 0.0))
-            if now >= until:
-                length_s = min(2 * length_s, BAR_MAX_S) if now < until + 2 * BAR_MAX_S else BAR_MIN_S
-                self._bars[node_id] = now + length_s, length_s
+            self._bar(node_id, now)
             _log.warning(
                 "withdrawing %d move(s) to broker %d: its disk has %s free, and would not keep its reserve of %s",
                 sum(each.node_id == node_id for each in copies),
@@ -128,6 +129,16 @@ class MoveGuard:
             )
         withdrawn = {each.key: targets[each.key] for each in copies}
         await self._submit(lambda image: upkeep.decide_withdrawals(image, withdrawn))
+
+    def _bar(self, node_id: NodeId, now: float) -> None:
+        """Begin no move to this broker for a while, and for longer if its last bar was recent."""
+        until, bars = self._bars.get(node_id, (float("-inf"), 0))
+        if now < until:
+            return
+        if now >= until + 2 * BARS.max_s:
+            bars = 0
+        bars += 1
+        self._bars[node_id] = now + BARS.delay_s(bars), bars
 
 
 def _targets(image: Image) -> _Targets:

@@ -12,6 +12,7 @@ from typing import Final
 
 from raftkafka.broker.controller.disk_watch import DiskWatch, pace, require_reports
 from raftkafka.broker.controller.move_guard import MoveGuard, Notice
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata import moves
@@ -44,7 +45,7 @@ class MoveQueue:
         self._silent_since: float | None = None
         self.moves: list[Move] = []
         self.sizes: Sizes = {}
-        self.notice = Notice()
+        self.notice = Notice(TaskKind.UPKEEP)
         self.unevenness: str | None = None
         """Why the last balance has not given every broker its share."""
 

@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_reserved_slices
@@ -103,6 +103,7 @@ class ControllerQueue:
 
     async def _run(self) -> None:
         while self._waiting:
+            runner.progressed()
             batch = [self._waiting.popleft() for _ in range(min(BATCH_MAX, len(self._waiting)))]
             try:
                 with background.contained(TaskKind.CONTROLLER_QUEUE):

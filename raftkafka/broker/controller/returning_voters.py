@@ -9,7 +9,6 @@ set therefore cannot shrink step by step, however many nodes vanish halfway.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import replace
@@ -17,7 +16,7 @@ from enum import Enum
 from typing import Final
 
 from raftkafka.broker.controller.service import Service
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.changes import Changes
@@ -101,7 +100,6 @@ class ReturningVoters(Service):
         self._linked: dict[NodeId, tuple[float, RaftIndex]] = {}
         """The time and the end of the log when a node connected, if that was after `begin`."""
         self._rests_until: dict[NodeId, float] = {}
-        self._said = ""
         consensus.on_peer_change(self._peer_changed)
         store.subscribe(self._image_changed)
 
@@ -141,15 +139,18 @@ class ReturningVoters(Service):
     async def _run(self) -> None:
         while True:
             self._wake.clear()
+            runner.progressed()
             async with self._changing:
                 step = self._next_step()
                 if step is not None:
                     await self._try(*step)
                     continue
             is_needed = self._store.image.upkeep.returning or self._without_vote()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(LOOK_S if is_needed else None):
-                    await self._wake.wait()
+            if is_needed:
+                await runner.pause(LOOK_S, wake=self._wake)
+            else:
+                runner.succeeded()
+                await runner.idle(self._wake.wait())
 
     def _without_vote(self) -> list[NodeId]:
         """The connected voters whose votes are due to be returned."""
@@ -182,9 +183,9 @@ class ReturningVoters(Service):
             await self._take(step, node_id)
         except (ApiError, NotLeaderError, OutcomeUnknownError) as error:
             self._rests_until[node_id] = asyncio.get_running_loop().time() + REST_S
-            if (problem := f"cannot {step.value} node {node_id} yet: {error}") != self._said:
-                self._said = problem
-                _log.warning("%s", problem)
+            runner.failed(f"cannot {step.value} node {node_id} yet: {runner.cause_of(error)}")
+        else:
+            runner.succeeded()
 
     async def _take(self, step: Step, node_id: NodeId) -> None:
         if step is Step.FORGET:

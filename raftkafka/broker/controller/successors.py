@@ -8,14 +8,13 @@ restarts, and that changes the partition epoch, so the proof is still true when 
 from __future__ import annotations
 
 import logging
-from asyncio.tasks import sleep
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 from raftkafka.broker.controller.inquiry import ask_replicas
 from raftkafka.broker.controller.service import Decided, Routes, Service
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
@@ -116,9 +115,9 @@ class Successors(Service):
             self._task.start()
 
     async def _run(self) -> None:
-        said, self._is_due = 0, True  # also when the task restarts after a failure
+        self._is_due = True  # also when the task restarts after a failure
         while self._is_due:
-            await sleep(LOOK_S)
+            await runner.pause(LOOK_S)
             self._is_due = False
             if await self.look():
                 self._is_due = True  # a replica may still be opening its log
@@ -126,13 +125,14 @@ class Successors(Service):
             if proven:
                 await self._elect(proven)
             waiting = len(self.found) - len(proven)
-            if waiting not in (0, said):
-                _log.error(
-                    "%d partitions have lost their last eligible replica, and no other is known to have all its "
+            if waiting:
+                runner.failed(
+                    f"{waiting} partitions have lost their last eligible replica, and no other is known to have all its "
                     "records: ask `rk cluster status` and `rk why partition`",
-                    waiting,
+                    grace_s=0.0,
                 )
-            said = waiting
+            else:
+                runner.succeeded()
 
     async def _elect(self, commands: tuple[ElectSuccessor, ...]) -> None:
         _log.warning("electing replicas that have all records of a lost log, in %d partitions", len(commands))
@@ -150,6 +150,7 @@ class Successors(Service):
             some = dict(stranded[start : start + REPLICAS_MAX])
             nodes = {each for state in some.values() for each in state.replicas} & image.active()
             found |= await in_slices(_chosen, image, some, await ask_replicas(self._peers, nodes, some, wait_s=WAIT_S))
+            runner.progressed()
         self.found = found
         return bool(stranded)
 

@@ -1,6 +1,6 @@
 """The controller pursues the goals in the image: it balances, drains and removes brokers, and repairs (ADR 44).
 
-Layer 3. One `Mover` runs for each term of office and keeps nothing that its successor needs. Invariant: every step is a
+Layer 3. One `Mover` runs for each Raft term and keeps nothing that its successor needs. Invariant: every step is a
 decision in the controller's queue or a change of the voters, so none takes effect without a majority.
 """
 
@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Final
@@ -18,6 +17,9 @@ from raftkafka.broker.controller.disk_watch import DiskWatch, pace
 from raftkafka.broker.controller.move_guard import MoveGuard
 from raftkafka.broker.controller.move_queue import MoveQueue
 from raftkafka.broker.controller.queue import Decide
+from raftkafka.broker.jobs import runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata import moves
@@ -76,8 +78,7 @@ class Mover:
         self.queue = MoveQueue(store=store, disks=disks, guard=self.guard)
         self.has_balanced = False
         """True from the end of a balance until the next one begins."""
-        self.failure: str | None = None
-        """Why the last step failed."""
+        self._problems = node_problems()
 
     async def run(self) -> None:
         """Take steps until cancelled."""
@@ -85,17 +86,23 @@ class Mover:
             if not self._has_work(self._store.image):
                 self._aim = self._idle_at = None
                 self.queue.clear()
-                await self._store.wait_for(self._has_work, timeout_s=IDLE_S)
+                runner.succeeded()
+                await runner.idle(self._store.wait_for(self._has_work, timeout_s=IDLE_S))
                 continue
-            await sleep(STEP_S * pace(self._store.image))
+            await runner.pause(STEP_S * pace(self._store.image))
             try:
                 await self._step()
-                self.failure = None
             except ApiError as error:
                 # The outcome does not matter: the next step starts from the image.
-                if str(error) != self.failure:
-                    _log.info("the upkeep of the cluster is delayed: %s", error)
-                self.failure = str(error)
+                runner.failed(str(error))
+            else:
+                runner.succeeded()
+
+    @property
+    def failure(self) -> str | None:
+        """Why the last step failed."""
+        problem = self._problems.get(ProblemKey(TaskKind.UPKEEP))
+        return None if problem is None else problem.causes[0]
 
     def _has_work(self, image: Image) -> bool:
         goals = image.upkeep
