@@ -1,7 +1,7 @@
 """Constraints that field types do not express: ranges of integers, and lengths of byte strings.
 
 Layer 0. A field is annotated with its type if the range of the type fits (`RANGES`, an `int` is a COUNT), else with one
-of the types below. A string in the annotation explains the values in docs/reference/protocol.md: `Annotated[Int8, "0 preferred or
+of the types below. A string in the annotation explains the values in docs/reference/protocol-apis.md: `Annotated[Int8, "0 preferred or
 1 unclean"]`.
 """
 
@@ -14,7 +14,7 @@ from raftkafka.model import ids
 
 
 class Range(NamedTuple):
-    """An integer from `low` to `high`, and its name in docs/reference/protocol.md."""
+    """An integer from `low` to `high`, and its name in docs/reference/protocol-apis.md."""
 
     name: str
     low: int

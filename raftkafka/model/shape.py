@@ -33,7 +33,7 @@ def malformed(what: str) -> NoReturn:
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """How one field is written and read. `text` is its name in docs/reference/protocol.md."""
+    """How one field is written and read. `text` is its name in docs/reference/protocol-apis.md."""
 
     text: str
     encode: Callable[[Any], Any]

@@ -1,4 +1,4 @@
-"""Generates the list of APIs in docs/reference/protocol.md from the message classes."""
+"""Generates the list of APIs in docs/reference/protocol-apis.md from the message classes."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from raftkafka.model.shape import field_of, is_optional, native_fields
 _LINE_MAX: Final = 150
 FIRST_OF_OURS: Final = 10_001
 BEGIN: Final = (
-    "<!-- From here on the page is generated: python -m tools.pages.protocol docs/reference/protocol.md -->\n"
+    "<!-- From here on the page is generated: python -m tools.pages.protocol docs/reference/protocol-apis.md -->\n"
 )
 
 
@@ -32,7 +32,7 @@ def _entry(key: int, request: type[Request]) -> str:
     for message in (request, response_of(request)):
         _collect(message, classes)
     ours = ", raftkafka only" if key >= FIRST_OF_OURS else ""
-    lines = [f"### {request.__name__} ({key}{ours})", *[line for each in classes for line in _lines(each)]]
+    lines = [f"## {request.__name__} ({key}{ours})", *[line for each in classes for line in _lines(each)]]
     return "\n" + "\n".join([lines[0], "", *lines[1:]]) + "\n"
 
 

@@ -1,7 +1,7 @@
 """Requests and responses as values, one module per API family. Handlers and clients see these, never the wire format.
 
 Layer 0. A request class has an `api_key`: Kafka's number if Kafka has the API, otherwise 10001 or higher. Its response
-class is in the same module and has the same name plus `Response`. The native codec, the entry in docs/reference/protocol.md and
+class is in the same module and has the same name plus `Response`. The native codec, the entry in docs/reference/protocol-apis.md and
 the handler table are derived from these classes.
 """
 

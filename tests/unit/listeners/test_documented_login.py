@@ -14,7 +14,9 @@ import pytest
 
 from raftkafka.model.api.cluster import DescribeClusterResponse
 
-PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "protocol.md").read_text(encoding="utf-8")
+REFERENCE = Path(__file__).parents[3] / "docs" / "reference"
+PAGE = (REFERENCE / "protocol.md").read_text(encoding="utf-8")
+APPENDIX = (REFERENCE / "protocol-apis.md").read_text(encoding="utf-8")
 SECTION = PAGE.partition("## Node authentication\n")[2].partition("\n## ")[0]
 SECRET = b"secret of the cluster"
 
@@ -44,7 +46,7 @@ async def test_a_client_written_from_the_page_is_accepted(serve, for_user):
     reader, writer = await asyncio.open_connection("127.0.0.1", server.port)
 
     async def ask(api: str, *body: object) -> list[object]:
-        header = cbor2.dumps([int(re.search(rf"### {api} \((\d+)", PAGE)[1]), 0, 1, "reader", body])
+        header = cbor2.dumps([int(re.search(rf"## {api} \((\d+)", APPENDIX)[1]), 0, 1, "reader", body])
         writer.write(struct.pack(">II", len(header) + 4, len(header)) + header)
         _, size = struct.unpack(">II", await reader.readexactly(8))
         _, answer = cbor2.loads(await reader.readexactly(size))

@@ -1,4 +1,4 @@
-"""docs/reference/protocol.md is the specification: its example decodes, and it lists every message with its fields in order."""
+"""docs/reference/protocol.md is the specification: its example decodes, and its appendix lists every message."""
 
 from __future__ import annotations
 
@@ -14,16 +14,23 @@ from raftkafka.wire.session import PREFACE, ClientSession, ServerSession
 from tools.pages.protocol import renewed
 
 TOPIC = TopicId(bytes(range(16)))
+REFERENCE = Path(__file__).parents[3] / "docs" / "reference"
 
 
 @pytest.fixture(scope="module")
 def page() -> str:
-    return (Path(__file__).parents[3] / "docs" / "reference" / "protocol.md").read_text(encoding="utf-8")
+    return (REFERENCE / "protocol.md").read_text(encoding="utf-8")
 
 
-def test_every_message_is_listed_with_its_fields_in_order(page, message_classes):
+@pytest.fixture(scope="module")
+def appendix() -> str:
+    return (REFERENCE / "protocol-apis.md").read_text(encoding="utf-8")
+
+
+def test_every_message_is_listed_with_its_fields_in_order(appendix, message_classes):
     listed = {
-        name: re.findall(r"`(\w+)`", fields) for name, fields in re.findall(r"^- `(\w+)` = (.*)$", page, re.MULTILINE)
+        name: re.findall(r"`(\w+)`", fields)
+        for name, fields in re.findall(r"^- `(\w+)` = (.*)$", appendix, re.MULTILINE)
     }
     for pair in message_classes:
         for cls in pair:
@@ -48,5 +55,5 @@ def test_the_example_is_what_goes_over_the_wire(page):
     assert written == head + answer
 
 
-def test_the_list_of_apis_is_current(page):
-    assert page == renewed(page), "run: python -m tools.pages.protocol docs/reference/protocol.md"
+def test_the_list_of_apis_is_current(appendix):
+    assert appendix == renewed(appendix), "run: python -m tools.pages.protocol docs/reference/protocol-apis.md"
