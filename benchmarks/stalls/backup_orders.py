@@ -39,7 +39,7 @@ class BackupOrders:
         self._part.end()
         self._part.begin()
         await _until(lambda: self._store.image.backup.saved != before)
-        return self._rounds.problem
+        return self._rounds.why_behind()
 
     async def before_merges(self) -> None:
         """Take points until the next one is followed by merges."""

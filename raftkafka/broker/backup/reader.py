@@ -10,6 +10,7 @@ from collections.abc import AsyncGenerator, Callable, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.object_store.cache import loaded
 from raftkafka.broker.object_store.objects import Objects, key_of
 from raftkafka.broker.turns import in_slices
@@ -56,6 +57,7 @@ class Reader:
         found: dict[str, list[PointId]] = {}
         async for page in self.store.list(f"{names.POINTS}/{prefix}".rstrip("/")):
             await sleep(0)
+            runner.progressed()
             for owner, point_id in filter(None, map(names.parse_point, page)):
                 found.setdefault(owner, []).append(point_id)
         return {owner: sorted(ids) for owner, ids in sorted(found.items())}
@@ -79,6 +81,7 @@ class Reader:
 
     async def point(self, prefix: str, point_id: PointId) -> Point:
         point, trails = await self._head(prefix, point_id)
+        runner.progressed()
         if (ledger := self._ledger).parts != (parts := point.ledger.parts):
             found = [await self._objects.get(names.name_of(prefix, it, names.LEDGER), formats.unseal) for it in parts]
             base = await in_slices(points.decode_trails, b"".join(found), {}) if parts else {}
@@ -107,7 +110,9 @@ class Reader:
     async def get(self, name: str, span: range) -> Content:
         """Within the node's rate. The caller checks the bytes."""
         await self._objects.downloaded.admit(len(span), self._settings().remote_fetch_bytes_per_s)
-        return await self.store.get(name, span)
+        content = await self.store.get(name, span)
+        runner.progressed()
+        return content
 
 
 def piece_of(prefix: str, it: Extent) -> Piece:

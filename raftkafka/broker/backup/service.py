@@ -129,7 +129,7 @@ class Backups:
         backup, settings = self._site.store.image.backup, self._site.live.file.object_store
         saved, now_ms = backup.saved, self._services.clock.now_ms()
         last = None if backup.restore is None else describe(backup.restore)
-        problem = None if self._rounds is None else self._rounds.problem
+        problem = None if self._rounds is None else self._rounds.why_behind()
         return api.DescribeBackupResponse(
             is_enabled=settings.backup_enable,
             url=settings.url if settings.is_enabled else "",

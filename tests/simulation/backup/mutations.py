@@ -109,7 +109,7 @@ def put_an_object_for_each_partition() -> Bug:
 
 def hide_a_failed_round() -> Bug:
     """A round without a complete point is no problem."""
-    return _replaced(Rounds, "_note", lambda original: lambda self, problem: None)
+    return _replaced(Rounds, "_note", lambda original: lambda *_, **__: None)
 
 
 HUNTS = Hunts(

@@ -16,7 +16,6 @@ from raftkafka.broker.backup.controller import rounds
 from raftkafka.broker.backup.leader import upload as saving
 from raftkafka.broker.backup.leader.cut import Cutter
 from raftkafka.broker.object_store import objects
-from raftkafka.broker.tiering.problems import Work
 from raftkafka.broker.transactions.marking import MarkerWriter
 from raftkafka.client import ConfigResource
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
@@ -134,7 +133,7 @@ class Source(Store):
             return
         if last.problem is None or saved.time_ms == last.time_ms:
             self.actions["rounds without a complete point"] += 1
-            if (Work.BACKUP, None) not in node.parts.tiering.problems.current:
+            if node.parts.problems.get(rounds.PROBLEM) is None:
                 self.audit.fail("O13", "a round has ended without a complete point, and no problem is reported")
 
     async def _delayed(self, most_s: float, original: Any, *given: Any) -> Any:
@@ -244,7 +243,7 @@ class Source(Store):
 
         if not await world.until(is_written, timeout_s=CATCH_UP_S):
             nodes = [each.node for each in world.nodes.values() if each.is_ready]
-            problems = [each.parts.tiering.problems.current.get((Work.BACKUP, None)) for each in nodes]
+            problems = [each.parts.problems.get(rounds.PROBLEM) for each in nodes]
             self.audit.fail("O13", f"no complete point follows the faults: {problems}")
             raise StuckError("the backup does not go on")
 

@@ -7,7 +7,6 @@ or writes a topic before its records, its groups' positions and the ACLs are in 
 from __future__ import annotations
 
 import logging
-from asyncio.tasks import sleep
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
@@ -15,20 +14,24 @@ from typing import Final, cast
 
 from raftkafka.broker.backup.controller import choosing
 from raftkafka.broker.backup.controller.fill import Fills
-from raftkafka.broker.backup.controller.leader_requests import text_of
 from raftkafka.broker.backup.group_offsets import read_positions, send_positions
 from raftkafka.broker.backup.reader import Reader
 from raftkafka.broker.backup.sources import Sources
 from raftkafka.broker.controller.context import ControllerContext, Plan
+from raftkafka.broker.jobs import runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import Command, SetRestore
 from raftkafka.metadata.decide import mirror_replicas, restores
 from raftkafka.metadata.decide.links import create_mirror, is_of, topics_of
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.backup import DescribedRestore, RestoreBackup, RestoreBackupResponse
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.backup import RESTORE_MARK, Restore, RestoreState
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicId, TopicIdPartition
+from raftkafka.model.kafka_types import fitted
 from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import BadObjectError, StoreError
 from raftkafka.storage.backup import names
@@ -36,7 +39,8 @@ from raftkafka.storage.backup.points import Point
 
 _log = logging.getLogger("raftkafka.backup")
 
-RETRY_MIN_S, RETRY_MAX_S = 0.1, 2.0
+RETRY_MIN_S: Final = 0.1
+RETRIES: Final = Backoff(first_s=0.2, max_s=2.0)
 TOPICS_AT_ONCE: Final = 200
 
 
@@ -100,34 +104,29 @@ class Restorer:
     def __init__(self, site: ControllerContext, sources: Sources, restore: Restore) -> None:
         self._site, self._sources, self.restore = site, sources, restore
         self._fills: Fills | None = None
-        self._failure: Exception | None = None
-        self._logged: str | None = None
+        self._problems = node_problems()
+        self._is_stuck = False
 
     def described(self) -> DescribedRestore:
         """May pause."""
         found = describe(self.restore)
         if (fills := self._fills) is not None:
-            (problem, is_stuck), done = fills.problem(), sum([each.is_done for each in fills.logs.values()])
-            copied = fills.copied_bytes()
-            found = replace(found, copied_bytes=copied, finished_partitions=done, problem=problem, is_stuck=is_stuck)
-        if (failure := self._failure) is not None:
-            return replace(found, problem=text_of(failure), is_stuck=isinstance(failure, BadObjectError))
+            done = sum([each.is_done for each in fills.logs.values()])
+            found = replace(found, copied_bytes=fills.copied_bytes(), finished_partitions=done)
+        if (problem := self._problems.get(ProblemKey(TaskKind.RESTORE))) is not None:
+            return replace(found, problem=fitted(problem.causes[0]), is_stuck=self._is_stuck)
         return found
 
     async def run(self) -> None:
-        pause_s = RETRY_MIN_S
         while self._site.store.image.backup.running == self.restore:
-            try:
-                await self._attempt(self._sources.of_restore(self.restore))
-            except (ApiError, StoreError) as error:
-                self._failure = error
-                self._say(text_of(error))
-                await sleep(pause_s := min(2 * pause_s, RETRY_MAX_S))
+            await runner.retry(self._try, on=(ApiError, StoreError), backoff=RETRIES)
 
-    def _say(self, problem: str | None) -> None:
-        if problem not in (None, self._logged):
-            _log.warning("the restore waits: %s", problem)
-        self._logged = problem
+    async def _try(self) -> None:
+        try:
+            await self._attempt(self._sources.of_restore(self.restore))
+        except (ApiError, StoreError) as error:
+            self._is_stuck = isinstance(error, BadObjectError)
+            raise
 
     async def _commit(self, plan: Plan) -> None:
         await self._site.commit(lambda image: plan(image) if image.backup.running == self.restore else ())
@@ -138,14 +137,20 @@ class Restorer:
         point = await reader.point(prefix, point_id)
         while await in_slices(lambda: any(_created(site, site.store.image, point.image, restore))):
             await self._commit(lambda image: _created(site, image, point.image, restore))
-            await sleep(RETRY_MIN_S)
+            await runner.pause(RETRY_MIN_S)
         new_ids, sources = await in_slices(self._marked)
         groups = await read_positions(reader, prefix, point, new_ids)
         refused = await send_positions(site, groups)
         await self._commit(partial(restores.positioned, topic_ids=new_ids.values()))
-        self._failure, self._fills = None, (fills := Fills(site, reader, prefix, point, sources))
+        runner.succeeded()
+        self._fills = fills = Fills(site, reader, prefix, point, sources)
         while not await fills.step(restore.restore_id):
-            self._say(fills.problem()[0])
+            problem, self._is_stuck = fills.problem()
+            if problem is None:
+                runner.succeeded()
+            else:
+                runner.failed(problem)
+                runner.progressed()
             if not site.store.image.topics.keys() >= set(new_ids.values()):
                 raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, "a topic was deleted meanwhile, and is created again")
         await self._finish(point, fills, len({each.group_id for each in groups} - refused), sorted(refused))

@@ -9,19 +9,19 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from collections.abc import Collection
 from functools import partial
 from typing import Final
 
 from raftkafka.broker.backup.controller.cut import Cut, take_cut
-from raftkafka.broker.backup.controller.leader_requests import confirm_office, text_of
+from raftkafka.broker.backup.controller.leader_requests import confirm_office
 from raftkafka.broker.backup.controller.live_objects import Keeping
 from raftkafka.broker.backup.controller.merge import Merged, merge
 from raftkafka.broker.backup.controller.upload import Uploads
 from raftkafka.broker.backup.reader import Reader
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs import background, runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.object_store.service import StoreService
 from raftkafka.broker.requests.services import Services
@@ -32,6 +32,7 @@ from raftkafka.metadata.image import Image
 from raftkafka.model.backup import Saved
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import BACKUP
+from raftkafka.model.kafka_types import fitted
 from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import BadObjectError, StoreError
 from raftkafka.ports.peer import MERGES, SAVES
@@ -43,6 +44,7 @@ from raftkafka.storage.tier.blocks import PART_BYTES
 
 _log = logging.getLogger("raftkafka.backup")
 
+PROBLEM: Final = ProblemKey(TaskKind.BACKUP_ROUNDS)
 HOLDS_S: Final = (0.25, 0.5, 1.0, 2.0)
 """The longest hold of each attempt at a cut. A pause as long follows a failed one."""
 RETRY_S: Final = 1.0
@@ -55,7 +57,7 @@ LEDGER_MIN_BYTES: Final = 1 << 20
 
 
 class Rounds:
-    """`newest` is None until it is loaded, or if there is no point. `problem` says why it is not complete and recent."""
+    """`newest` is None until it is loaded, or if there is no point."""
 
     def __init__(self, site: ControllerContext, services: Services, object_store: StoreService, reader: Reader) -> None:
         self._site, self._services, self._object_store, self._reader = site, services, object_store, reader
@@ -73,24 +75,42 @@ class Rounds:
         self._is_loaded = False
         self._cut_image = Image.empty()
         self.newest: Point | None = None
-        self.problem: str | None = None
+        self._problems = node_problems()
+        self._pause_s = 0.0
+        self._next_round_at = 0.0
+        self._uploading = 0
+
+    def why_behind(self) -> str | None:
+        """Why the newest point is not complete and recent, if so."""
+        if self._uploading:
+            return f"{self._uploading} partitions are still being uploaded"
+        problem = self._problems.get(PROBLEM)
+        return None if problem is None else fitted(problem.causes[0])
 
     async def run(self) -> None:
-        interval_s = self._settings.backup_interval_ms / 1000
         try:
-            while True:
-                began, pause_s = self._now(), interval_s
-                try:
-                    if (problem := await self._attempt()) is not None and self.problem is None:
-                        pause_s = min(interval_s, RETRY_S)  # a failover is usually over by then
-                except (StoreError, ApiError) as error:
-                    problem, pause_s = text_of(error), min(interval_s, RETRY_S)
-                self._note(problem)
-                await sleep(max(began + pause_s - self._now(), pause_s / 10))
+            await runner.repeat(self._run_round, every_s=self._time_to_next_round_s)
         finally:
-            self._note(None)
             await self._tasks.stop()
             self._merging = self._merged = None
+
+    async def _run_round(self) -> None:
+        began, pause_s = self._now(), self._settings.backup_interval_ms / 1000
+        try:
+            problem = await self._attempt()
+        except (StoreError, ApiError) as error:
+            pause_s = min(pause_s, RETRY_S)
+            self._note(runner.cause_of(error), grace_s=0.0 if isinstance(error, StoreError) else runner.GRACE_S)
+        else:
+            if problem is not None and self.why_behind() is None:
+                pause_s = min(pause_s, RETRY_S)  # a failover is usually over by then
+            self._note(problem)
+        finally:
+            self._uploading = 0
+        self._pause_s, self._next_round_at = pause_s, began + pause_s
+
+    def _time_to_next_round_s(self) -> float:
+        return max(self._next_round_at - self._now(), self._pause_s / 10)
 
     async def kept(self) -> Keeping:
         """Raises StoreError, or ApiError until the newest point is loaded."""
@@ -105,12 +125,11 @@ class Rounds:
         """The next point does without these objects."""
         self._damaged.update(damaged)
 
-    def _note(self, problem: str | None) -> None:
-        self.problem = problem
+    def _note(self, problem: str | None, *, grace_s: float = runner.GRACE_S) -> None:
         if problem is None:
             runner.succeeded()
         else:
-            runner.failed(problem, grace_s=0.0)
+            runner.failed(problem, grace_s=grace_s)
 
     async def _attempt(self) -> str | None:
         image, is_enabled = self._site.store.image, self._settings.backup_enable
@@ -157,7 +176,7 @@ class Rounds:
             cut = await take_cut(self._site, self._services, hold_s)
             if cut.problem is None or hold_s == HOLDS_S[-1]:
                 break
-            await sleep(hold_s)
+            await runner.pause(hold_s)
         self._cut_image = cut.image
         uploads = Uploads(self._site, self._clock, generation=self._number + 1, purpose=SAVES)
         await in_slices(self._aim, cut, uploads)
@@ -166,8 +185,9 @@ class Rounds:
             while uploads.wanted:
                 await uploads.step()
                 if uploads.wanted and self._now() > written_at + PROGRESS_S:
-                    self._note(f"{len(uploads.wanted)} partitions are still being uploaded")
+                    self._uploading = len(uploads.wanted)
                     await self._write(cut, dict(uploads.trails), is_complete=False)
+                    self._note(cut.problem or uploads.problem)
                     written_at, uploads.generation = self._now(), self._number + 1
         finally:
             self._trails = uploads.trails

@@ -10,6 +10,7 @@ from typing import Final
 
 from raftkafka.broker.backup.controller.leader_requests import ask, by_leader, named
 from raftkafka.broker.controller.context import ControllerContext
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.backup_steps import SavedLog, SaveJob, SaveLogs, SaveLogsResponse
 from raftkafka.model.errors import ApiError
@@ -68,6 +69,7 @@ class Uploads:
             response = SaveLogsResponse(problem=error.message)
         logs = response.logs or [SavedLog(problem=response.problem)] * len(keys)
         await in_slices(self._take_all, keys, logs)
+        runner.progressed()
 
     def _take_all(self, keys: Sequence[TopicIdPartition], logs: Sequence[SavedLog]) -> None:
         for key, saved in sliced(zip(keys, logs, strict=False)):
