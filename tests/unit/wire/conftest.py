@@ -68,12 +68,17 @@ _RANGES = {
 }
 
 
+def _is_other_type(hint: object) -> bool:
+    """A field that is a text or a record only shares its name with a field of `_RANGES`."""
+    return hint in (str, str | None, BackupSource)
+
+
 def _of(hint: object, name: str, owner: type | None = None) -> st.SearchStrategy:
     if name == "node_id" and owner is broker_lifecycle.IsrMember:
         return _INT32  # an ISR member always has a node id
     if name == "mechanism" and hint is int:
         return st.integers(0, 2)
-    if name in _RANGES and hint is not BackupSource:
+    if name in _RANGES and not _is_other_type(hint):
         return _RANGES[name]
     if hint in _NEWTYPES:
         return _NEWTYPES[hint]
@@ -129,6 +134,12 @@ def requests() -> st.SearchStrategy:
 def exchanges() -> st.SearchStrategy:
     """Any request with any response to it."""
     return st.one_of([st.tuples(values_of(request), values_of(response)) for request, response in _messages()])
+
+
+@pytest.fixture(params=list(_messages()), ids=lambda classes: classes[0].__name__, scope="session")
+def exchanges_of_one_api(request) -> st.SearchStrategy:
+    """A request with a response to it, for each API in turn."""
+    return st.tuples(*map(values_of, request.param))
 
 
 @pytest.fixture(scope="session")

@@ -61,7 +61,18 @@ def view(data: bytes) -> memoryview:
 @QUICK
 @given(data=st.data())
 def test_every_api_survives_the_way_there_and_back(exchanges, data):
-    request, response = data.draw(exchanges)
+    there_and_back(*data.draw(exchanges))
+
+
+@pytest.mark.long
+@settings(QUICK, max_examples=12)
+@given(data=st.data())
+def test_no_api_is_left_to_chance(exchanges_of_one_api, data):
+    """The few examples of a quick run reach only some APIs, so a fault in one would fail a run only now and then."""
+    there_and_back(*data.draw(exchanges_of_one_api))
+
+
+def there_and_back(request, response):
     ours, theirs = client(), opened()
     received = theirs.receive(view(b"".join(ours.encode_request(77, "someone", request))))
     (incoming,) = received.requests
