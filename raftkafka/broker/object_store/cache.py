@@ -14,7 +14,7 @@ from dataclasses import field
 from functools import partial
 from typing import Any, Final, TypeVar
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.frozen import mutable
 from raftkafka.ports.object_store import StoreError
@@ -51,7 +51,7 @@ async def loaded(work: Callable[[], _T]) -> _T:
         except NotLoadedError as missing:
             waiters, changed = missing.waiters, asyncio.Event()
         waiters[changed.set] = None
-        await changed.wait()
+        await runner.idle(changed.wait())
 
 
 @mutable

@@ -5,17 +5,17 @@ Layer 3. Invariant: no value comes from an object whose checksum is wrong, and t
 
 from __future__ import annotations
 
-import asyncio
 from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from typing import Final, TypeVar
 
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.object_store.cache import SLOT_BYTES_MIN, Cache, Slot, loaded
+from raftkafka.broker.object_store.traffic import Traffic
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import CorruptionError
-from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.settings.values import LogSettings
 from raftkafka.ports.object_store import BadObjectError, Content, ObjectStore, StoreError
@@ -31,21 +31,6 @@ PUT_PAUSES_S: Final = (0.1, 0.5, 2.0)
 """One failed request would otherwise waste the upload of a whole segment."""
 
 _T = TypeVar("_T")
-
-
-@mutable
-class Traffic:
-    """The bytes in one direction since the start, and when the rate allows more."""
-
-    size_bytes: int = 0
-    _free_at: float = 0.0
-
-    async def admit(self, size: int, bytes_per_s: int) -> None:
-        now = asyncio.get_running_loop().time()
-        wait_s = self._free_at - now
-        self._free_at = max(self._free_at, now) + size / bytes_per_s
-        if wait_s > 0:
-            await sleep(wait_s)
 
 
 class Objects:
@@ -74,6 +59,7 @@ class Objects:
                 await sleep(pause_s)
             else:
                 self.uploaded.size_bytes += len(content)
+                runner.progressed()
                 return
 
     async def put_manifest(self, name: str, manifest: Manifest) -> None:
@@ -84,6 +70,7 @@ class Objects:
         """Download and decode, without a cache. Raises StoreError."""
         content = await self.store.get(name, span)
         self.downloaded.size_bytes += len(content)
+        runner.progressed()
         with self.naming(name):
             return await in_slices(decode, name, content)
 

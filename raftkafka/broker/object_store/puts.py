@@ -23,7 +23,8 @@ class Puts:
     async def __aexit__(self, failure: object, *_: object) -> None:
         try:
             if failure is None:
-                await asyncio.gather(*self._running)
+                with self._objects.uploaded.counting_as_progress():
+                    await asyncio.gather(*self._running)
         finally:
             for each in self._running:
                 each.cancel()
@@ -34,6 +35,7 @@ class Puts:
         for done in [each for each in self._running if each.done()]:
             self._running.remove(done)
             done.result()
-        await self._places.acquire()
+        with self._objects.uploaded.counting_as_progress():
+            await self._places.acquire()
         self._running.append(put := asyncio.ensure_future(self._objects.put(name, content)))
         put.add_done_callback(lambda _: self._places.release())

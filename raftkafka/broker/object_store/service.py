@@ -12,6 +12,7 @@ from typing import Final
 
 from raftkafka.broker.controller.service import Decided, Routes, Service
 from raftkafka.broker.jobs import background, runner
+from raftkafka.broker.jobs.problems import ProblemKey, Symptom, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.object_store.garbage_collection import GarbageCollector
 from raftkafka.broker.object_store.objects import Objects
@@ -117,14 +118,17 @@ class StoreService(Service):
     async def _claim(self) -> None:
         self._claim_has_failed = False
         if not (self._is_needed and self._controller.active):
+            # The next garbage collection may be minutes away, and would only then end its own problems.
+            node_problems().forget(ProblemKey(TaskKind.TIER_SWEEP))
+            node_problems().forget(ProblemKey(TaskKind.TIER_SWEEP, symptom=Symptom.EXCEPTION))
             return
         self._claim_has_failed = True
         try:
             if self._takeover and self.owner.why_not() not in (None, UNCONFIRMED):
                 await take_over(self.objects, self.owner, self._metadata.image, self._takeover)
             await self.owner.renew()
-        except ApiError as error:
-            runner.failed(runner.cause_of(error))  # The controller has changed, or Raft has no majority.
+        except ApiError:
+            _leave_problem_as_it_is()
             return
         self._claim_has_failed = False
 
@@ -143,8 +147,18 @@ class StoreService(Service):
             return
         try:
             await self.garbage_collector.run(self._may_collect)
-        except ApiError as error:
-            runner.failed(runner.cause_of(error))  # The controller has changed, or Raft has no majority.
+        except ApiError:
+            _leave_problem_as_it_is()
 
     def _may_collect(self) -> bool:
         return self._controller.active and self.owner.why_not() is None
+
+
+def _leave_problem_as_it_is() -> None:
+    """End a round that the controller has refused, because it has changed or Raft has no majority.
+
+    That is no failure of the store. Nor does it show that an earlier failure is over.
+    """
+    job = runner.current_job()
+    if job is not None and job.key in job.noted:
+        runner.attach(job, job.key)

@@ -12,14 +12,14 @@ from contextlib import suppress
 from random import Random
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.tiering import expiry
-from raftkafka.broker.tiering.heads import Heads
-from raftkafka.broker.tiering.problems import Problems, Work
+from raftkafka.broker.tiering.heads import HeadCommits
 from raftkafka.broker.tiering.upload import Upload
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.ports.clock import Clock
@@ -38,13 +38,11 @@ BYTES_AT_ONCE: Final = 128 << 20
 class Leaders:
     """`waiting_since` has the partitions with segments to upload, and the time of their last progress. Read-only."""
 
-    def __init__(
-        self, *, objects: Objects, heads: Heads, owner: Owner, problems: Problems, clock: Clock, random: Random
-    ) -> None:
+    def __init__(self, *, objects: Objects, heads: HeadCommits, owner: Owner, clock: Clock, random: Random) -> None:
         self._objects = objects
         self._heads = heads
         self._owner = owner
-        self._problems = problems
+        self._problems = node_problems()
         self._clock = clock
         self._random = random
         self._now = asyncio.get_running_loop().time
@@ -70,6 +68,8 @@ class Leaders:
     def forget(self, partition: Partition) -> None:
         self._queue.pop(partition, None)
         self.waiting_since.pop(partition, None)
+        self._problems.forget(ProblemKey(TaskKind.TIER_RETENTION, partition))
+        self._problems.forget(ProblemKey(TaskKind.TIER_UPLOAD, partition))
 
     async def stop(self) -> None:
         self._queue.clear()
@@ -96,6 +96,7 @@ class Leaders:
                     has_advanced = await self._serve(partition, hurries)
             finally:
                 self._busy.remove(partition)
+            runner.progressed()
             if has_advanced:
                 self.waiting_since.pop(partition, None)
                 if self._due(partition, hurries):
@@ -103,22 +104,22 @@ class Leaders:
 
     async def _serve(self, partition: Partition, hurries: bool) -> bool:
         """True if the head has grown."""
-        work, end = Work.RETENTION, partition.head.end
+        work, end = TaskKind.TIER_RETENTION, partition.head.end
         try:
             is_stale = await self._expire(partition)
-            self._problems.solved(work, partition)
-            work = Work.UPLOAD
+            self._problems.solve(ProblemKey(work, partition))
+            work = TaskKind.TIER_UPLOAD
             if is_stale or self._due(partition, hurries):
                 await self._owner.check_store()
                 await self._upload(partition, self._due(partition, hurries))
-            self._problems.solved(work, partition)
+            self._problems.solve(ProblemKey(work, partition))
         except (CorruptionError, StorageError) as error:
             partition.take_offline(error)
         except (StoreError, ApiError) as error:
             # Any other refusal means that the leader or the start of the log has changed.
             is_lasting = not isinstance(error, ApiError) or error.code is ErrorCode.REQUEST_TIMED_OUT
             if is_lasting and partition.leader is not None and partition.log.config.is_tiered:
-                self._problems.note(work, partition, error.message if isinstance(error, ApiError) else str(error))
+                self._problems.note(ProblemKey(work, partition), runner.cause_of(error))
         return partition.head.end > end
 
     async def _expire(self, partition: Partition) -> bool:

@@ -7,13 +7,12 @@ they take a third as much as is free, here or on a follower: only the leader can
 from __future__ import annotations
 
 import asyncio
-from asyncio.tasks import sleep
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
@@ -57,7 +56,7 @@ class Pressure:
                         await self._log_dirs.save_log_starts(moved)
                 for node_id in filter(self._is_due, sorted(followers - {self._node_id})):
                     asking.start(TaskKind.TIER_PRESSURE, partial(self._ask, node_id), of=node_id)
-                await sleep(max(0.05, pause_s, 5 * spent_s))
+                await runner.pause(max(0.05, pause_s, 5 * spent_s))
         finally:
             asking.cancel()
 

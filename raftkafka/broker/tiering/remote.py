@@ -10,12 +10,13 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.object_store.cache import NotLoadedError, loaded
 from raftkafka.broker.object_store.objects import ROW_BYTES, Objects
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.tiering import reader
-from raftkafka.broker.tiering.heads import Heads
-from raftkafka.broker.tiering.problems import Problems, Work
+from raftkafka.broker.tiering.heads import HeadCommits
 from raftkafka.broker.tiering.times import TimeSearch
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_EPOCH, LeaderEpoch, Offset
@@ -31,19 +32,22 @@ from raftkafka.storage.tier import formats
 
 
 class Remote:
-    def __init__(self, objects: Objects, heads: Heads, problems: Problems, settings: ObjectStoreSettings) -> None:
+    def __init__(self, objects: Objects, heads: HeadCommits, settings: ObjectStoreSettings) -> None:
         self._objects = objects
         self._heads = heads
-        self._problems = problems
+        self._problems = node_problems()
         self._search_timeout_s = settings.list_offsets_timeout_ms / 1000
         self.fetch_wait_s = settings.fetch_max_wait_ms / 1000
+
+    def forget(self, partition: Partition) -> None:
+        self._problems.forget(ProblemKey(TaskKind.TIER_DOWNLOAD, partition))
 
     @contextmanager
     def _reading(self, partition: Partition) -> Iterator[None]:
         try:
             yield
         except StoreError as error:
-            self._problems.note(Work.READ, partition, str(error))
+            self._problems.note(ProblemKey(TaskKind.TIER_DOWNLOAD, partition), str(error), lasts_s=60.0)
             raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error)) from None
 
     def read(
@@ -110,7 +114,9 @@ class Remote:
                 try:
                     return self._objects.lists.get((name, "producers"), load).without_transactions()
                 except BadObjectError as error:
-                    self._problems.note(Work.READ, partition, str(error))  # the next chunk serves as well
+                    self._problems.note(
+                        ProblemKey(TaskKind.TIER_DOWNLOAD, partition), str(error), lasts_s=60.0
+                    )  # the next chunk serves as well
         return None
 
     async def _load_producers(self, name: str, end: Offset) -> tuple[ProducerTable, int]:
