@@ -18,7 +18,7 @@ _P = ParamSpec("_P")
 
 
 class Backlog:
-    """Invariant: a step begins only after the previous one has returned, even if that one pauses at marks."""
+    """Invariant: a step begins only after the previous one has returned, even if that one pauses at yield points."""
 
     __slots__ = ("_is_working", "_steps")
 

@@ -13,7 +13,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.admin import Admin
@@ -77,11 +77,11 @@ class LagSamples:
     async def _sample_on(self) -> None:
         loop = asyncio.get_running_loop()
         while loop.time() < self._until:
-            # Skip samples while a broker is unavailable.
+            # Skip samples while a broker is unavailable. The cluster's health already shows that.
             with suppress(RaftKafkaError, TimeoutError):
                 async with asyncio.timeout(_TIME_MAX_S):
                     await self._sample()
-            await asyncio.sleep(INTERVAL_S)
+            await runner.pause(INTERVAL_S)
         self._samples.clear()
 
     async def _sample(self) -> None:

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.console.api.schema import as_json
 from raftkafka.console.streams import Event
@@ -91,7 +91,7 @@ class Live:
         loop = asyncio.get_running_loop()
         before, before_at = self._traffic(), loop.time()
         while True:
-            await asyncio.sleep(INTERVAL_S)
+            await runner.pause(INTERVAL_S)
             now, at = self._traffic(), loop.time()
             if before is not None and now is not None:
                 self.tell(("stats", as_json(self._stats(before, now, max(at - before_at, 0.001)))))

@@ -12,7 +12,7 @@ import logging
 from collections.abc import Collection, Iterable
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.client.admin.throttles import FOLLOWERS, LEADERS, RATES, clear_throttles
@@ -104,16 +104,20 @@ class Throttle:
             brokers, self._brokers = self._brokers, set()
             try:
                 admin = await self._clients.admin()
-                if not await admin.list_partition_reassignments():
+                moves = await admin.list_partition_reassignments()
+                if not moves:
+                    runner.progressed()
                     await self._clear([each.name for each in await self._broker.known(topics)], brokers)
+                runner.succeeded()
+                if not moves:
                     continue
             except (RaftKafkaError, TimeoutError) as error:
                 if isinstance(error, ApiError) and error.code in DENIED:
                     _log.warning("the reassignment throttle stays, because the user may not remove it: %s", error)
                     continue
-                _log.warning("the reassignment throttle could not be removed yet: %s", error)
+                runner.failed(f"the reassignment throttle could not be removed yet: {runner.cause_of(error)}")
             except Exception as error:  # noqa: BLE001 - a restart of the task would forget these throttles
                 background.report(TaskKind.CONSOLE, error, of="throttles")
             self._topics |= topics
             self._brokers |= brokers
-            await asyncio.sleep(AGAIN_S)
+            await runner.pause(AGAIN_S)

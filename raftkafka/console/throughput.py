@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final, NamedTuple
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.types import TopicPartition
@@ -84,7 +84,7 @@ class Throughput:
                     self.by_topic = await in_slices(rates, before, now, at - before_at)
                 before, before_at = now, at
             pause = INTERVAL_S if self.by_topic else FIRST_S
-            await asyncio.sleep(max(pause, _EFFORT * (loop.time() - began)))
+            await runner.pause(max(pause, _EFFORT * (loop.time() - began)))
         self.by_topic = {}
 
 

@@ -13,11 +13,10 @@ import gc
 import logging
 import sys
 import time
-from asyncio.tasks import sleep
 from collections.abc import Callable
 from typing import Any, Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 
 _log = logging.getLogger("raftkafka.node")
@@ -71,7 +70,7 @@ class Collector:
         lowest_blocks = sys.maxsize  # a node loads its partitions before it is first weighed
         while True:
             for _ in range(round(WEIGH_EVERY_S / LOOK_S)):
-                await sleep(LOOK_S)
+                await runner.pause(LOOK_S)
                 if self._now() - counted_at < BUSY_S:
                     continue
                 unfrozen, counted_at = _count_unfrozen(), self._now()

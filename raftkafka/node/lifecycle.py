@@ -9,8 +9,8 @@ from __future__ import annotations
 import asyncio
 import logging
 import secrets
-from asyncio.tasks import sleep
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from random import Random
 from typing import Final
@@ -18,7 +18,7 @@ from typing import Final
 from raftkafka import __version__
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.system.clock import SystemClock
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.problems import OF_NODE, Problems
 from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
 from raftkafka.compiled.status import status as compiled_status
@@ -68,6 +68,7 @@ class Node:
         self._random = random if random is not None else Random(secrets.randbits(64))
         self._failure: asyncio.Future[None] | None = None
         self._parts: Parts | None = None
+        self._problems: Problems | None = None
         self._background = background.Tasks()
 
     # State of a running node
@@ -143,10 +144,16 @@ class Node:
         Raises:
             StartupError: it cannot run here; nothing was changed.
         """
-        # Every task, timer and socket of the node inherits the table from here.
-        token = OF_NODE.set(Problems(asyncio.get_running_loop().time))
-        try:
+        self._problems = Problems(asyncio.get_running_loop().time)
+        with self.own_problems():
             await self._start()
+
+    @contextmanager
+    def own_problems(self) -> Iterator[None]:
+        """Every task, timer and socket that is created in this block reports to this node's table of problems."""
+        token = OF_NODE.set(self._problems)
+        try:
+            yield
         finally:
             OF_NODE.reset(token)
 
@@ -299,7 +306,8 @@ class Node:
     async def _tell_when_current(self, broker_epoch: BrokerEpoch) -> None:
         """The image is current once it has this registration. Partitions that it lacks then have been deleted.
 
-        Clients are served once the image also lists this broker as unfenced.
+        Clients are served once the image also lists this broker as unfenced. The waits are idle, because a node that
+        catches up may rightly take long, and the cluster's health shows a broker that does not serve.
         """
         parts, own = self.parts, self.settings.node_id
 
@@ -307,7 +315,7 @@ class Node:
             broker = image.brokers.get(own)
             return broker is not None and broker.epoch >= broker_epoch
 
-        while not await parts.store.wait_for(applied, timeout_s=60) or not applied(parts.store.image):
+        while not await runner.idle(parts.store.wait_for(applied, timeout_s=60)) or not applied(parts.store.image):
             _log.info("waiting for this broker's registration to be applied")
         try:
             check_cluster(self.settings, parts.store.image)
@@ -320,8 +328,8 @@ class Node:
             broker = image.brokers.get(own)
             return broker is not None and not broker.fenced
 
-        await parts.registration.first_lease()
-        while not await parts.store.wait_for(listed, timeout_s=60):
+        await runner.idle(parts.registration.first_lease())
+        while not await runner.idle(parts.store.wait_for(listed, timeout_s=60)):
             _log.info("waiting for this broker to be listed in its own metadata")
         parts.readiness.started()
         parts.rejoining.start()
@@ -337,4 +345,4 @@ async def _say_until(state: Callable[[], tuple[bool, str]], *, interval_s: float
         if reason != said:
             said = reason
             _log.info("%s", reason)
-        await sleep(interval_s)
+        await runner.pause(interval_s)

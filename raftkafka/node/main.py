@@ -160,7 +160,8 @@ async def _run(settings: Settings, disk: OsDisk, supervision: Supervision, along
             return
         await node.start()
         collector = Collector()
-        collector.start()
+        with node.own_problems():
+            collector.start()
         supervision.ready(lambda: status_line(node))
         try:
             await _until_stopped(node, stop, supervision, alongside)

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from raftkafka.adapters.raft.consensus import RaftConsensus
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.replicas import ReplicaTable
@@ -130,7 +130,7 @@ class Rejoining:
             is_whole, had_place = False, had_place or reason is None
             if had_place and not missing:
                 return
-            await sleep(pause_s + len(missing) / ROWS_PER_S)
+            await runner.pause(pause_s + len(missing) / ROWS_PER_S)
             pause_s = min(1.5 * pause_s, PAUSE_MAX_S)
 
     def _report(self, reason: str | None, missing: _Missing) -> None:

@@ -22,7 +22,7 @@ from raftkafka.adapters.raft import journal_records as records
 from raftkafka.adapters.raft.journal_load import load, segment_name
 from raftkafka.adapters.raft.library import Entry
 from raftkafka.adapters.raft.synced_end import SyncedEnd
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError
 from raftkafka.ports.disk import Disk, File
@@ -228,6 +228,7 @@ class Journal:
                 self.check()
                 self._probe.raft_sync(loop.time() - started)
                 self._note_durable(file, written, position, obsolete)
+                runner.progressed()
         except StorageError as error:
             self._fail(error)
         finally:

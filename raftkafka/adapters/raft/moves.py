@@ -8,14 +8,15 @@ from __future__ import annotations
 
 import asyncio
 import math
-from asyncio.tasks import sleep
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from raftkafka.adapters.raft.network import Network
 from raftkafka.adapters.raft.voter_changes import VoterChanges
 from raftkafka.adapters.raft.voters import Quorum
+from raftkafka.broker.jobs import runner
 from raftkafka.model.ids import NodeId
 from raftkafka.ports.consensus import RaftVoter
 
@@ -49,14 +50,18 @@ class Moves:
 
     async def follow(self, appended: Callable[[], None]) -> None:
         """While this node leads, keep the addresses in the log current, until cancelled."""
-        while True:
-            await sleep(LOOK_S)
-            if self._changes.may_move():
-                for voter in self._quorum.book.current:
-                    found = await self._new_address(voter)
-                    if found is not None and self._changes.move(found):
-                        appended()
-                        break
+        await runner.pause(LOOK_S)
+        await runner.repeat(partial(self._record_one_move, appended), every_s=LOOK_S)
+
+    async def _record_one_move(self, appended: Callable[[], None]) -> None:
+        if not self._changes.may_move():
+            return
+        for voter in self._quorum.book.current:
+            found = await self._new_address(voter)
+            runner.progressed()
+            if found is not None and self._changes.move(found):
+                appended()
+                return
 
     async def _new_address(self, voter: RaftVoter) -> RaftVoter | None:
         """Return `voter` with its new address, or None if it has not moved or does not answer there."""

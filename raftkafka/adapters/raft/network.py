@@ -14,7 +14,6 @@ import errno
 import itertools
 import logging
 import secrets
-from asyncio.tasks import sleep
 from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from random import Random
@@ -27,10 +26,11 @@ from raftkafka.adapters.raft.log_limit import LimitedLog
 from raftkafka.adapters.raft.messages import Answer, AppendEntries, Message, decode, encode
 from raftkafka.adapters.raft.patience import Patience
 from raftkafka.broker.access.audit import Refusals, visitor
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.client.connection.names import connect
 from raftkafka.model.api.sasl import CLUSTER_SECRET
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import StartupError
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener
@@ -50,8 +50,7 @@ from raftkafka.wire.node_auth import (
 _log = logging.getLogger("raftkafka.raft")
 
 CONNECT_TIMEOUT_S: Final = 1.0
-BACKOFF_FIRST_S: Final = 0.02
-BACKOFF_MAX_S: Final = 0.2
+REDIALS: Final = Backoff(first_s=0.02, max_s=0.2)
 PATIENCE_S: Final = 1.0
 """The minimum time to wait for a peer that is expected to dial."""
 KEEPALIVE_S: Final = 0.5
@@ -277,18 +276,21 @@ class Network:
         return None if self._tls is None else self._tls.client_context()
 
     async def _dial(self, addresses: tuple[RaftVoter, ...], *, patient: bool) -> None:
-        """Keep a connection to a node until cancelled."""
-        backoff_s = BACKOFF_FIRST_S
+        """Keep a connection to a node until cancelled.
+
+        A node that cannot be reached is no problem of this one: the cluster's health shows the missing voter.
+        """
+        failures = 0
         tries = itertools.cycle(addresses)
         voter = next(tries)
         while True:
             link = self._links.get(voter.node_id)
             if link is not None:
                 # The peer dialled this link. Wait in a way that cannot cancel the future, which other tasks may share.
-                await asyncio.wait([link.closed])
+                await runner.idle(asyncio.wait([link.closed]))
                 continue
             if patient:
-                await sleep(PATIENCE_S * self._random.uniform(1, 2))
+                await runner.pause(PATIENCE_S * self._random.uniform(1, 2))
                 if voter.node_id in self._links:
                     continue
             try:
@@ -300,13 +302,13 @@ class Network:
                 _log.debug("cannot reach voter %d at %s:%d: %s", voter.node_id, voter.host, voter.port, error)
                 voter = next(tries)
             else:
-                await asyncio.wait([link.closed])
+                await runner.idle(asyncio.wait([link.closed]))
                 if link.peer is not None:
-                    backoff_s = BACKOFF_FIRST_S
+                    failures = 0
                 else:
                     voter = next(tries)
-            await sleep(backoff_s * self._random.uniform(0.5, 1))
-            backoff_s = min(2 * backoff_s, BACKOFF_MAX_S)
+            failures += 1
+            await runner.pause(REDIALS.delay_s(failures) * self._random.uniform(0.5, 1))
 
     async def _connect(self, voter: RaftVoter) -> Link:
         link = self._dialled(voter)

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
@@ -18,7 +17,8 @@ from raftkafka.adapters.raft.journal import Journal
 from raftkafka.adapters.raft.library import SERIALIZER_STATE, Entry
 from raftkafka.adapters.raft.snapshot import SNAPSHOT_MAX_BYTES, Snapshot, SnapshotStore, decode
 from raftkafka.adapters.raft.voters import VoterBook
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import CorruptionError, DiskFullError, InvariantViolationError, StorageError
@@ -30,6 +30,7 @@ _log = logging.getLogger("raftkafka.raft")
 
 TOO_LARGE_RETRY_S: Final = 60.0
 RETRY_S: Final = 5.0
+_PROBLEM: Final = ProblemKey(TaskKind.RAFT_SNAPSHOT)
 """The interval between attempts to write a snapshot to a full disk."""
 
 
@@ -151,6 +152,7 @@ class SnapshotSerializer:
         began = loop.time()
         try:
             state = await in_slices(_gathered, pieces)
+            runner.progressed()
             snapshot = Snapshot(previous=previous, last=last, voters=voters, state=state)
             if await self._write_when_there_is_space(snapshot):
                 self._finished = SERIALIZER_STATE.SUCCESS
@@ -160,10 +162,10 @@ class SnapshotSerializer:
                 self._finished = SERIALIZER_STATE.FAILED
         except _TooLargeError as error:
             # The journal keeps its entries, and the node must run so that an operator can delete something.
-            _log.error("no snapshot at entry %d: %s; delete topics, configs, ACLs, quotas or znodes", last[1], error)
-            with suppress(TimeoutError):
-                async with asyncio.timeout(TOO_LARGE_RETRY_S):
-                    await self._stopping.wait()
+            cause = f"no snapshot at entry {last[1]}: {error}; delete topics, configs, ACLs, quotas or znodes"
+            # The next attempt is another job, and the problem must last until that one has ended.
+            node_problems().note(_PROBLEM, cause, lasts_s=2 * TOO_LARGE_RETRY_S)
+            await runner.pause(TOO_LARGE_RETRY_S, wake=self._stopping)
             self._finished = SERIALIZER_STATE.FAILED
         except (StorageError, InvariantViolationError) as error:
             self._finished = SERIALIZER_STATE.FAILED
@@ -174,22 +176,17 @@ class SnapshotSerializer:
         """Write the snapshot, retrying while the disk is full; the journal keeps its entries meanwhile. Return False if
         the node stops first.
         """
-        told = False
         while True:
             try:
                 await self._store.write(snapshot)
             except DiskFullError as error:
-                if not told:
-                    told = True
-                    _log.warning("the snapshot at entry %d waits for space: %s", snapshot.index, error)
+                runner.failed(f"the snapshot at entry {snapshot.index} waits for space: {error}", grace_s=0.0)
             else:
+                node_problems().solve(_PROBLEM)
                 return True
-            try:
-                async with asyncio.timeout(RETRY_S):
-                    await self._stopping.wait()
-            except TimeoutError:
-                continue
-            return False
+            await runner.pause(RETRY_S, wake=self._stopping)
+            if self._stopping.is_set():
+                return False
 
     def checkSerializing(self) -> tuple[int, int | None]:  # noqa: N802
         if self._finished is not None:

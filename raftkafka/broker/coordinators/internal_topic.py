@@ -7,23 +7,22 @@ Layer 3.
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import Callable
 from functools import lru_cache
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.group.partition_of import partition_of
-from raftkafka.metadata.image import PartitionState
+from raftkafka.metadata.changes import Changes
+from raftkafka.metadata.image import Image, PartitionState
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, TopicIdPartition
-
-_log = logging.getLogger("raftkafka.groups")
 
 _recent_partition_of: Final = lru_cache(1_024)(partition_of)
 """Each write of a busy group asks several times, and the hash takes a step for each character."""
@@ -43,7 +42,9 @@ class InternalTopic:
         self.name = topic().name
         self._timeout_s = timeout_s
         self._creating: asyncio.Task[None] | None = None
-        self._failure = ""
+        self._problems = node_problems()
+        self._problem_key = ProblemKey(TaskKind.INTERNAL_TOPIC, self.name)
+        store.subscribe(self._on_change)
 
     @property
     def exists(self) -> bool:
@@ -68,7 +69,7 @@ class InternalTopic:
         return ErrorCode.COORDINATOR_NOT_AVAILABLE if is_short else ErrorCode.NONE
 
     async def create(self) -> None:
-        """Try to create the topic with its own settings. A failure is logged, and the topic stays missing."""
+        """Try to create the topic with its own settings. A failure enters the table of problems, and the topic stays missing."""
         if self._creating is None:
             self._creating = background.start(TaskKind.INTERNAL_TOPIC, self._create, of=self.name)
         await asyncio.shield(self._creating)
@@ -85,21 +86,29 @@ class InternalTopic:
 
     def state_of(self, key: str) -> PartitionState:
         """Like `require`, but creates nothing."""
-        place = self.partition_of(key)
-        state = None if place is None else self._store.image.partition(place)
+        partition = self.partition_of(key)
+        state = None if partition is None else self._store.image.partition(partition)
         if state is None:
-            raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"{self.name} does not exist yet: {self._failure}")
+            problem = self._problems.get(self._problem_key)
+            cause = "" if problem is None else problem.causes[0]
+            raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"{self.name} does not exist yet: {cause}")
         return state
+
+    def _on_change(self, image: Image, changes: Changes) -> None:
+        """Any broker may create the topic."""
+        if self.name in image.topic_ids:
+            self._problems.solve(self._problem_key)
 
     async def _create(self) -> None:
         try:
-            self._failure = await self._ask()
-            if self._failure:
-                _log.warning("%s cannot be created: %s", self.name, self._failure)
+            cause = await self._ask()
         except ApiError as error:
-            self._failure = str(error)
+            cause = str(error)
         finally:
             self._creating = None
+        if cause and not self.exists:
+            # Only clients repeat the attempt, so the problem ends when they stop asking.
+            self._problems.note(self._problem_key, cause, grace_s=runner.GRACE_S, lasts_s=runner.GRACE_S)
 
     async def _ask(self) -> str:
         """Ask the controller to create the topic. Returns why it is still missing, or an empty string."""

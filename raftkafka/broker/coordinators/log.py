@@ -15,11 +15,12 @@ from functools import partial
 from typing import Final, Generic, Protocol, TypeVar
 
 from raftkafka.broker.backlog import Backlog
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
+from raftkafka.model.backoff import Backoff
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import LeaderEpoch
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
@@ -30,6 +31,7 @@ from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import read_marker
 
 LOAD_CHUNK_BYTES: Final = 64 << 10
+LOAD_RETRIES: Final = Backoff(first_s=1.0, max_s=1.0)
 
 Settle = Callable[[ErrorCode], None]
 Encoded = list[RecordFields]
@@ -52,6 +54,9 @@ class Loaded(Protocol):
         ...
 
     def end_transaction(self, producer_id: int, *, commits: bool) -> None: ...
+
+
+_L = TypeVar("_L", bound=Loaded)
 
 
 class CoordinatorLog(Generic[R]):
@@ -106,6 +111,24 @@ class CoordinatorLog(Generic[R]):
         else:
             self.partition.waiting_commits.add(end - 1, self.outcomes.add, settle)
 
+    async def load_or_retry(self, new_state: Callable[[], _L]) -> _L | None:
+        """Read the log into a state from `new_state`. A refused read is the job's problem, and is repeated from the start.
+
+        Returns None if this replica is damaged. As in a fetch, it goes offline, so that an intact one becomes the
+        coordinator.
+        """
+
+        async def attempt() -> _L:
+            state = new_state()
+            await self.load(state)
+            return state
+
+        try:
+            return await runner.retry(attempt, on=(ApiError,), backoff=LOAD_RETRIES)
+        except (StorageError, CorruptionError) as error:
+            self.partition.take_offline(error)
+            return None
+
     async def load(self, into: Loaded) -> None:
         """Read everything below the high watermark.
 
@@ -120,12 +143,13 @@ class CoordinatorLog(Generic[R]):
             if read is None:
                 read = await log.reads.read_cold(offset, max_bytes=LOAD_CHUNK_BYTES, end=end)
             await in_slices(feed_batches, bytes(read.records), into)
+            runner.progressed()
             if read.next_offset <= offset:
                 return  # nothing but a gap that compaction left
             offset = read.next_offset
 
     def encoded(self, records: Sequence[R]) -> Encoded:
-        """Encode records for `append` in advance, with pauses."""
+        """Encode records for `append` in advance. May pause."""
         return self._rows(sliced(records))
 
     def encoded_whole(self, records: Sequence[R]) -> Encoded:

@@ -20,7 +20,7 @@ from raftkafka.broker.groups.consumer_groups import Soon
 from raftkafka.broker.groups.pace import HeartbeatPace
 from raftkafka.broker.groups.parts import NodeParts
 from raftkafka.broker.groups.shard import GroupShard
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
@@ -133,6 +133,7 @@ class GroupCoordinator(Shards[GroupShard]):
             if shard.is_loaded:
                 with background.contained(TaskKind.OFFSET_EXPIRY, of=shard.log.partition):
                     await in_slices(shard.offsets.expire)
+                runner.progressed()
 
     def statistics(self, lag_of: LagOf) -> GroupStatistics:
         """`lag_of` returns the number of records from an offset onwards, if this broker knows it. May pause."""

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from collections.abc import Iterable, Iterator
+from functools import partial
 from typing import Any, Final
 
 from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded
@@ -44,15 +44,13 @@ from raftkafka.model.api.committed_offsets import (
 from raftkafka.model.api.consumer_groups import DescribedConsumerGroup
 from raftkafka.model.api.groups import DescribedGroup
 from raftkafka.model.api.member_software import MemberSoftware
-from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import CONSUMER_GROUPS
 from raftkafka.model.ids import NO_MEMBER, GroupId, MemberId
 from raftkafka.model.kafka_types import STRING_MAX_BYTES, fitted
 from raftkafka.model.slices import sliced
 
 _log = logging.getLogger("raftkafka.groups")
-
-LOAD_RETRY_S: Final = 1.0
 
 MEMBER_SUFFIX_BYTES: Final = 37
 """A classic member's id is its instance id or client id, a dash and a UUID."""
@@ -117,22 +115,15 @@ class GroupShard:
         parts, began = self.parts, self.parts.loop_time()
         # Below this level, only the log of an adopted cluster has such records, and their members are gone.
         has_consumer_groups = self._topics.image.feature_level >= CONSUMER_GROUPS
-        while True:
-            loaded = LoadedGroups(
-                parts.limits,
-                self._session_timeout_of if has_consumer_groups else None,
-                lambda group_id: parts.share_settings_of(group_id).session_timeout_ms,
-            )
-            try:
-                await self.log.load(loaded)
-                break
-            except (StorageError, CorruptionError) as error:
-                # As in a fetch, take this replica offline so that an intact one becomes the coordinator.
-                self.log.partition.take_offline(error)
-                return
-            except ApiError as error:
-                _log.error("%s: the groups cannot be read: %s", self.log.partition, error)
-                await sleep(LOAD_RETRY_S)
+        new_state = partial(
+            LoadedGroups,
+            parts.limits,
+            self._session_timeout_of if has_consumer_groups else None,
+            lambda group_id: parts.share_settings_of(group_id).session_timeout_ms,
+        )
+        loaded = await self.log.load_or_retry(new_state)
+        if loaded is None:
+            return
         table = await in_slices(loaded.groups, parts.now())
         self.log.outcomes.add(self._begin_serving, table, loaded.leftovers)
         if loaded.unreadable:

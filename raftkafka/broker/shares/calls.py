@@ -9,11 +9,10 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from functools import partial
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.shares.sessions import Session, Sessions
@@ -26,6 +25,7 @@ from raftkafka.model.errors import ApiError
 from raftkafka.model.features import SHARE_CHANGES
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import GroupId, MemberId, NodeId
+from raftkafka.model.limited_log import LimitedLog
 from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 
@@ -65,8 +65,9 @@ class Calls:
         self._heard: dict[NodeId, dict[GroupId, _Call]] = {}
         self._missed: dict[Session, None] = {}
         """The sessions for which this broker may have records."""
-        self._is_told: dict[NodeId, bool | None] = {}
-        """Whether the last request to each broker has arrived. None while it is in flight."""
+        self._in_flight: set[NodeId] = set()
+        """The brokers that have not responded to their latest request yet."""
+        self._lost_calls = LimitedLog(_log)
         self._calling = background.Single(TaskKind.SHARE_CALLS, self._call_all)
         self._requests = background.Tasks()
         self._is_stopped = False
@@ -124,9 +125,9 @@ class Calls:
                     is_other = broker.node_id != self._node_id and not broker.fenced and not broker.is_controller_only
                     if is_other and SHARE_CHANGES in broker.features:
                         self._begin(broker.node_id, request)
-                await sleep(max(INTERVAL_S, INTERVAL_PER_MEMBER_S * len(self._missed)))
+                await runner.pause(max(INTERVAL_S, INTERVAL_PER_MEMBER_S * len(self._missed)))
             elif self._missed:
-                await sleep(INTERVAL_S)
+                await runner.pause(INTERVAL_S)
             were_sent = bool(calls)
 
     def _calls(self) -> tuple[ShareCall, ...]:
@@ -147,19 +148,19 @@ class Calls:
         )
 
     def _begin(self, node_id: NodeId, request: CallShareMembers) -> None:
-        if (was_told := self._is_told.get(node_id, True)) is not None:
-            self._is_told[node_id] = None
+        if node_id not in self._in_flight:
+            self._in_flight.add(node_id)
             self._requests.start(
                 TaskKind.SHARE_CALL,
-                partial(self._tell, node_id, request, was_told=was_told),
-                on_failure=lambda _: self._is_told.pop(node_id),
+                partial(self._tell, node_id, request),
+                on_failure=lambda _: self._in_flight.discard(node_id),
             )
 
-    async def _tell(self, node_id: NodeId, request: CallShareMembers, *, was_told: bool) -> None:
+    async def _tell(self, node_id: NodeId, request: CallShareMembers) -> None:
+        """A lost call is no problem of this node: the cluster's health shows a broker that is down."""
         try:
             await self._peers.request(node_id, request, timeout_s=VALID_S, purpose=PURPOSE)
-            self._is_told[node_id] = True
         except (PeerUnavailableError, ApiError) as error:
-            self._is_told[node_id] = False
-            if was_told:
-                _log.info("members of share groups may wait at node %d while jobs wait here: %s", node_id, error)
+            text = f"members of share groups may wait at node {node_id} while jobs wait here: {error}"
+            self._lost_calls.write(logging.INFO, text, now=self._now_s(), key=node_id)
+        self._in_flight.discard(node_id)

@@ -7,13 +7,13 @@ Whatever keeps a letter from being written, the record waits. A failover may the
 from __future__ import annotations
 
 import asyncio
-import logging
-from asyncio.tasks import sleep
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Final, cast
 
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.either_tier import read_cold
@@ -26,6 +26,7 @@ from raftkafka.metadata.image import Image, Topic
 from raftkafka.model import dead_letters
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, GroupId, NodeId, PartitionIndex, TopicId
 from raftkafka.model.settings.values import ShareGroupSettings
@@ -36,9 +37,8 @@ from raftkafka.record.build import encode_records, estimated_size
 from raftkafka.record.header import NO_COMPRESSION, ZSTD, iter_headers
 from raftkafka.record.iterate import Record, decode_records
 from raftkafka.record.layout import RecordFields
+from raftkafka.share.deliveries import Deliveries
 from raftkafka.share.spans import Span, State
-
-_log = logging.getLogger("raftkafka.shares")
 
 TOPIC_CONFIG: Final = "errors.deadletterqueue.group.enable"
 PURPOSE: Final = "dead letters"
@@ -48,8 +48,7 @@ STEP_BYTES: Final = 256 << 10
 STEPS_MAX: Final = 32
 """Of different share-partitions at once. One commit may end them all in the same turn of the event loop."""
 TIMEOUT_S: Final = 5.0
-RETRY_MIN_S: Final = 0.05
-RETRY_MAX_S: Final = 2.0
+RETRIES: Final = Backoff(first_s=0.05, max_s=2.0)
 
 _CAUSES: Final = {
     # Programs that read Kafka's dead letters tell the two causes apart by these values.
@@ -64,6 +63,8 @@ _Letter = tuple[int, RecordFields]
 
 
 class DeadLetters:
+    """The writer of dead letters for all share-partitions of this broker."""
+
     def __init__(
         self,
         *,
@@ -85,34 +86,45 @@ class DeadLetters:
         self._steps = asyncio.Semaphore(STEPS_MAX)
 
     async def write_all(self, share: SharePartition) -> None:
-        """Returns when no letter is due. The share-partition cancels it when it closes."""
-        retry_s, deliveries = RETRY_MIN_S, share.stored.deliveries
-        while deliveries is not None and (failed := deliveries.failed()[:LETTERS_MAX]):
-            if await share.stored.synced() is not ErrorCode.NONE:
-                return
+        """Returns when no letter is due. The share-partition cancels it when it closes.
+
+        Whatever blocks a letter is the problem of this job, and `SharePartition.obstacle` shows it.
+        """
+        deliveries = share.stored.deliveries
+        if deliveries is None:
+            return
+        attempt = partial(self._write_next, share, deliveries)
+        goes_on = True
+        while goes_on:
+            goes_on = await runner.retry(attempt, on=(ApiError, PeerUnavailableError), backoff=RETRIES)
+
+    async def _write_next(self, share: SharePartition, deliveries: Deliveries) -> bool:
+        """Write some letters and archive their records. Returns False if none is due, or the state is lost."""
+        failed = deliveries.failed()[:LETTERS_MAX]
+        if not failed or await share.stored.synced() is not ErrorCode.NONE:
+            return False
+        try:
+            first = failed[0].first
+            if share.settings.dead_letter_topic and share.partition.is_remote(first):
+                # A download must not take up one of the steps.
+                await read_cold(share.partition, first, max_bytes=1, end=share.partition.high_watermark)
+            await runner.idle(self._steps.acquire())  # The jobs that hold the steps have their own alarms.
             try:
-                if share.settings.dead_letter_topic and share.partition.is_remote(first := failed[0].first):
-                    # A download must not take up one of the steps.
-                    await read_cold(share.partition, first, max_bytes=1, end=share.partition.high_watermark)
-                async with self._steps:
-                    has_topic = bool(share.settings.dead_letter_topic)  # an operator may have unset it
-                    done = await self._step(share, failed) if has_topic else failed[-1].last
-            except (ApiError, PeerUnavailableError) as error:
-                share.obstacle = error.message if isinstance(error, ApiError) else str(error)
-                if retry_s < RETRY_MAX_S <= 2 * retry_s:
-                    _log.error("%s, group %s: dead letters wait: %s", share.partition, share.group_id, share.obstacle)
-                await sleep(retry_s)
-                retry_s = min(2 * retry_s, RETRY_MAX_S)
-                continue
-            except (CorruptionError, StorageError) as error:
-                share.partition.take_offline(error)
-                return
-            share.obstacle, retry_s = None, RETRY_MIN_S
-            for span in failed:
-                if span.first <= done:
-                    deliveries.archive(span.first, min(span.last, done), has_letters=has_topic)
-            share.stored.store_changes()
-            share.changed()
+                has_topic = bool(share.settings.dead_letter_topic)  # an operator may have unset it
+                done = await self._step(share, failed) if has_topic else failed[-1].last
+            finally:
+                self._steps.release()
+        except (CorruptionError, StorageError) as error:
+            share.partition.take_offline(error)
+            return False
+
+        share.dead_letters_written()
+        for span in failed:
+            if span.first <= done:
+                deliveries.archive(span.first, min(span.last, done), has_letters=has_topic)
+        share.stored.store_changes()
+        share.changed()
+        return True
 
     async def _step(self, share: SharePartition, failed: list[Span]) -> int:
         """Write the letters of the first failed records, and return the offset up to which all have one."""
@@ -170,6 +182,7 @@ class DeadLetters:
     async def _send(self, topic: Topic, index: PartitionIndex, letters: Sequence[_Letter]) -> None:
         """A letter that the topic cannot take even alone and compressed is sent without the contents of its record."""
         outcome = await self._produce(topic, index, [fields for _, fields in letters])
+        runner.progressed()
         if outcome.error_code in _TOO_LARGE and len(letters) > 1:
             await self._send(topic, index, letters[: len(letters) // 2])
             await self._send(topic, index, letters[len(letters) // 2 :])

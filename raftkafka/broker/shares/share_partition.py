@@ -18,6 +18,7 @@ from zlib import crc32
 
 from raftkafka.broker.coordinators.timers import Timers
 from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs.problems import ProblemKey, Problems, Symptom, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.shares.accounted import AccountedDeliveries
@@ -73,6 +74,7 @@ class ShareContext:
     watch: Callable[[SharePartition, str, Span], None] | None = None
     paces: WeakValueDictionary[GroupId, Pace] = field(default_factory=WeakValueDictionary)
     open_batches: OpenBatches = field(default_factory=OpenBatches)
+    problems: Problems = field(default_factory=node_problems)
 
     @property
     def outcomes(self) -> Counter[str]:
@@ -89,8 +91,9 @@ def name_of(group_id: GroupId, partition: Partition) -> str:
 
 
 class SharePartition:
-    """`sessions` counts the sessions that use it. `obstacle` says why its dead letters cannot be written. Unless
-    `is_queue`, the state only marks a place in the log, and its records neither wait nor expire.
+    """The delivery state of one group in one partition. `sessions` counts the sessions that use it.
+
+    Unless `is_queue`, the state only keeps a position in the log, and its records neither wait nor expire.
     """
 
     def __init__(
@@ -108,19 +111,41 @@ class SharePartition:
         self.sessions = 0
         self.pace = surroundings.paces.setdefault(group_id, Pace())
         self.used_at_s = surroundings.now_s()
-        self.obstacle: str | None = None
         self.record_bytes, self.batch_bytes = 1_000.0, 0
         """The recent sizes of a record and a batch, by which a read is sized."""
         self._surroundings = surroundings
         self._expiry = Loss.DELETED if is_queue else None
         self._asleep: dict[Sleeper, None] = {}
-        self._letters: asyncio.Task[None] | None = None
+        self._dead_letters: asyncio.Task[None] | None = None
         self._search: asyncio.Task[None] | None = None
         self._search_errors: list[ApiError] = []
 
     @property
     def settings(self) -> ShareGroupSettings:
         return self._surroundings.settings_of(self.group_id)
+
+    @property
+    def obstacle(self) -> str | None:
+        """Why the dead letters cannot be written. Unlike the cluster's health, this shows a failure at once."""
+        if self._dead_letters is None or self._dead_letters.done():
+            return None
+        for symptom in (Symptom.ERROR, Symptom.EXCEPTION):
+            problem = self._surroundings.problems.get(self._problem_key(symptom))
+            if problem is not None:
+                return problem.causes[0]
+        return None
+
+    def dead_letters_written(self) -> None:
+        """An exception would otherwise remain the obstacle until it expires."""
+        self._surroundings.problems.solve(self._problem_key(Symptom.EXCEPTION))
+
+    def _problem_key(self, symptom: Symptom) -> ProblemKey:
+        return ProblemKey(TaskKind.DEAD_LETTERS, self._subject, symptom)
+
+    @property
+    def _subject(self) -> str:
+        """Names this share-partition for operators."""
+        return f"{self.partition}, group {self.group_id}"
 
     @property
     def is_idle(self) -> bool:
@@ -188,7 +213,7 @@ class SharePartition:
             start = start if found is None else found[1]
             if partition.is_remote(partition.head.start) and partition.head.max_timestamp >= since_ms:
                 search = partial(self._search_store, since_ms, Offset(start))
-                self._search = background.start(TaskKind.TIER_DOWNLOAD, search, of=self.name)
+                self._search = background.start(TaskKind.TIER_DOWNLOAD, search, of=self._subject)
                 return False
         self._begin_at(start)
         return stored.deliveries is not None
@@ -246,15 +271,10 @@ class SharePartition:
             deliveries.watch = partial(self._surroundings.watch, self)
         if deliveries.due_s < inf:
             self._surroundings.timers.set(self.name, deliveries.due_s - self._surroundings.skew_s)
-        if deliveries.letters_due and (self._letters is None or self._letters.done()):
+        if deliveries.letters_due and (self._dead_letters is None or self._dead_letters.done()):
             write = partial(self._surroundings.write_letters, self)
-            self._letters = background.start(
-                TaskKind.DEAD_LETTERS, write, of=self.name, on_failure=self._letters_failed
-            )
+            self._dead_letters = background.start(TaskKind.DEAD_LETTERS, write, of=self._subject)
         self.offer()
-
-    def _letters_failed(self, problem: str) -> None:
-        self.obstacle = problem
 
     def release_all(self, member_id: MemberId, *, is_crash: bool, scatters: bool) -> None:
         """`scatters`: the member's client cannot keep suspects from different brokers apart."""
@@ -279,7 +299,7 @@ class SharePartition:
             return
         self.partition.waiting_fetches.leave(self)
         self._surroundings.open_batches.drop(self)
-        for task in filter(None, (self._letters, self._search)):
+        for task in filter(None, (self._dead_letters, self._search)):
             task.cancel()
         asleep, self._asleep = self._asleep, {}
         for sleeper in asleep:

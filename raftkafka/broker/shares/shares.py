@@ -1,4 +1,4 @@
-"""The parts with which one broker serves share groups, and their upkeep. Layer 3."""
+"""The parts with which one broker serves share groups, and their housekeeping. Layer 3."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import logging
 from typing import Final
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.shares.calls import Calls
 from raftkafka.broker.shares.descriptions import ShareDescriptions
 from raftkafka.broker.shares.reminders import Reminders
@@ -38,7 +39,9 @@ class Shares:
         for shard in self.groups:
             if shard.is_loaded and shard.parts.share_groups:
                 await in_slices(shard.share_states.tidy)
+                runner.progressed()
         if left := await self.reminders.send(within_s=STEP_MAX_S):
             _log.warning("%d share groups must wait for the next check of their unfinished records", left)
+        runner.progressed()
         if left := await measure(self.table, self.table.surroundings.clock, within_s=STEP_MAX_S):
             _log.warning("the age of the oldest waiting record is outdated in %d share-partitions", left)

@@ -6,13 +6,12 @@ Layer 3. The rows of one loop iteration travel together. Invariant: every row ge
 from __future__ import annotations
 
 import asyncio
-from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Final, Protocol, TypeVar, cast
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
@@ -133,7 +132,7 @@ class StateLink:
 
         await in_slices(settle)
         if unsettled:
-            await sleep(RETRY_S)
+            await runner.pause(RETRY_S)
             self._send_all(unsettled)
 
 

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.coordinators.shards import Shards
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.transactions.hold import CommitHold
@@ -62,3 +62,4 @@ class TransactionCoordinator(Shards[TransactionShard]):
         for shard in self:
             with background.contained(TaskKind.TRANSACTION_EXPIRY, of=shard.log.partition):
                 await in_slices(shard.sweep)
+            runner.progressed()

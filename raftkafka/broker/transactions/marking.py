@@ -6,14 +6,13 @@ Layer 3. Invariant: a marker is acknowledged once it is committed, and repeated 
 from __future__ import annotations
 
 import asyncio
-import logging
 from asyncio.tasks import sleep
 from collections import OrderedDict
 from collections.abc import Container
 from functools import partial
 from typing import Final, Protocol, cast
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
@@ -49,7 +48,6 @@ REMEMBERED_MAX: Final = 100_000
 _REFUSALS: Final = frozenset({ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.TRANSACTION_COORDINATOR_FENCED})
 """The partition has seen a newer producer or coordinator than the marker names."""
 _Queued = tuple[TxnMarker, asyncio.Future[tuple[ErrorCode, ...]]]
-_log = logging.getLogger("raftkafka.transactions")
 
 
 class OnMarked(Protocol):
@@ -162,9 +160,11 @@ class MarkerSender:
     async def end(
         self, transaction: Transaction, *, coordinator_epoch: LeaderEpoch, number: int, raises_epoch: bool
     ) -> None:
-        """Returns when every partition has its marker, or does not exist any more. `number`: see `TxnMarker`."""
+        """Returns when every partition has its marker, or does not exist any more. `number`: see `TxnMarker`.
+
+        Until then, the missing markers are the problem of the calling job.
+        """
         left = set(transaction.partitions)
-        reported: set[TopicPartitionTuple] = set()
         while left:
             sent = []
             for leader, rows in (await in_slices(self._leaders, left)).items():
@@ -177,40 +177,47 @@ class MarkerSender:
                     transaction_version=EPOCH_PER_TRANSACTION if raises_epoch else 0,
                     number=Offset(number),
                 )
-                sent.append((rows, self._send(leader, marker)))
-            for rows, outcome in sent:
-                for (place, _), code in zip(rows, await outcome, strict=False):
+                sent.append((leader, rows, self._send(leader, marker)))
+            cause = None
+            grace_s = runner.GRACE_S
+            for leader, rows, outcome in sent:
+                codes = await outcome
+                if not codes and cause is None:
+                    cause = f"node {leader} does not confirm the transaction's markers"
+                for ((topic, index), _), code in zip(rows, codes, strict=False):
                     if code is ErrorCode.NONE:
-                        left.discard(place)
-                    elif code in _REFUSALS and place not in reported:
-                        reported.add(place)
-                        _log.warning(
-                            "%s: %s-%d refuses the marker with %s, so the transaction cannot complete yet",
-                            transaction.transactional_id,
-                            *place,
-                            code.name,
-                        )
+                        left.discard((topic, index))
+                    elif cause is None or code in _REFUSALS:
+                        cause = f"{topic}-{index} refuses the marker with {code.name}"
+                    if code in _REFUSALS:
+                        grace_s = 0.0  # Unlike a change of the leader, this is not a part of normal operation.
             if left:
-                self._retrying += 1
-                try:
-                    await sleep(RETRY_S * max(1, self._retrying / WAKES_MAX))
-                finally:
-                    self._retrying -= 1
+                runner.failed(cause or _without_leader(left), grace_s=grace_s)
+                await self._pause_before_retry()
+        runner.succeeded()
+
+    async def _pause_before_retry(self) -> None:
+        """The more transactions retry, the longer each pauses, so that their total rate is bounded."""
+        self._retrying += 1
+        try:
+            await runner.pause(RETRY_S * max(1, self._retrying / WAKES_MAX))
+        finally:
+            self._retrying -= 1
 
     def _leaders(
         self, left: set[TopicPartitionTuple]
     ) -> dict[NodeId, list[tuple[TopicPartitionTuple, MarkedPartition]]]:
         """Group the partitions by leader, and remove deleted ones from `left`."""
         leaders: dict[NodeId, list[tuple[TopicPartitionTuple, MarkedPartition]]] = {}
-        for place in sliced((name, each) for name, partitions in by_topic(left) for each in partitions):
-            topic = self._store.image.topic_by_name(place[0])
-            if topic is None or place[1] >= len(topic.partitions):
-                left.discard(place)
+        for name, index in sliced((name, each) for name, partitions in by_topic(left) for each in partitions):
+            topic = self._store.image.topic_by_name(name)
+            if topic is None or index >= len(topic.partitions):
+                left.discard((name, index))
                 continue
-            state = self._store.image.partition(TopicIdPartition(topic.topic_id, place[1]))
+            state = self._store.image.partition(TopicIdPartition(topic.topic_id, index))
             if state is not None and state.leader != NO_NODE:
-                marked = MarkedPartition(topic_id=topic.topic_id, partition=place[1], leader_epoch=state.leader_epoch)
-                leaders.setdefault(state.leader, []).append((place, marked))
+                marked = MarkedPartition(topic_id=topic.topic_id, partition=index, leader_epoch=state.leader_epoch)
+                leaders.setdefault(state.leader, []).append(((name, index), marked))
         return leaders
 
     def _send(self, leader: NodeId, marker: TxnMarker) -> asyncio.Future[tuple[ErrorCode, ...]]:
@@ -255,6 +262,11 @@ class MarkerSender:
                 _resolve(waiting[at : at + WAKES_MAX], codes[at : at + WAKES_MAX])
                 if len(waiting) > 1:
                     await sleep(0)
+
+
+def _without_leader(partitions: set[TopicPartitionTuple]) -> str:
+    topic, index = min(partitions)
+    return f"{topic}-{index} has no leader that could write the transaction's marker"
 
 
 def _resolve(waiting: list[_Queued], codes: list[tuple[ErrorCode, ...]]) -> None:

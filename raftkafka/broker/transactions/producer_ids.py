@@ -7,14 +7,18 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.metadata.links import PRODUCER_ID_RANGE
 from raftkafka.model.api.producers import AllocateProducerIds, AllocateProducerIdsResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import BrokerEpoch, NodeId, ProducerId
+
+_PROBLEM: Final = ProblemKey(TaskKind.PRODUCER_IDS)
 
 
 class ProducerIds:
@@ -38,6 +42,7 @@ class ProducerIds:
         self._next = 0
         self._end = 0
         self._failure: ApiError | None = None
+        """The outcome of the latest request, for the producers that have waited for it."""
         self._asking: asyncio.Task[None] | None = None
 
     async def take(self) -> ProducerId:
@@ -77,3 +82,13 @@ class ProducerIds:
             self._failure = error
         finally:
             self._asking = None
+        self._report()
+
+    def _report(self) -> None:
+        """Only producers repeat the request, so the problem also ends when they stop asking."""
+        problems = node_problems()
+        if self._failure is None:
+            problems.solve(_PROBLEM)
+        else:
+            cause = f"the controller gave no producer ids: {self._failure}"
+            problems.note(_PROBLEM, cause, grace_s=runner.GRACE_S, lasts_s=runner.GRACE_S)

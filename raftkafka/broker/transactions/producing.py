@@ -13,7 +13,7 @@ from functools import partial
 from struct import Struct
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
@@ -161,7 +161,7 @@ class TransactionalProduce:
     ) -> tuple[dict[int, ErrorCode], Outcome]:
         try:
             if before is not None:
-                await asyncio.shield(before)
+                await runner.idle(asyncio.shield(before))  # The queue may be long, and each request has a timeout.
             return await append()
         finally:
             own.set_result(None)

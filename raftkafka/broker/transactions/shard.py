@@ -16,14 +16,14 @@ from functools import partial
 from typing import Final
 
 from raftkafka.broker.coordinators.log import CoordinatorLog
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.transactions.deadlines import Deadlines
 from raftkafka.broker.transactions.hold import CommitHold
 from raftkafka.broker.transactions.marking import MarkerSender
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import AddPartitionsToTxn, EndTxn
-from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.model.ids import ProducerId, TimestampMs
 from raftkafka.model.settings.values import TransactionSettings
@@ -37,7 +37,7 @@ from raftkafka.transaction.transaction import TopicPartitionTuple, Transaction, 
 
 _log = logging.getLogger("raftkafka.transactions")
 _NONE: Final = ErrorCode.NONE
-LOAD_RETRY_S: Final = 1.0
+STORE_RETRY_S: Final = 1.0
 STORE_TIMEOUT_S: Final = 10.0
 CONCURRENT_WAIT_S: Final = 1.0
 """How long a request waits for the end of the last transaction before it is refused."""
@@ -103,20 +103,14 @@ class TransactionShard:
             self._tell_changed(name)
 
     async def _load(self) -> None:
-        while self._unresumed is None:
-            loaded = LoadedTransactions()
-            try:
-                await self.log.load(loaded)
-            except (StorageError, CorruptionError) as error:
-                self.log.partition.take_offline(error)
+        if self._unresumed is None:
+            loaded = await self.log.load_or_retry(LoadedTransactions)
+            if loaded is None:
                 return
-            except ApiError as error:
-                _log.error("%s: the transactions cannot be read: %s", self.log.partition, error)
-                await sleep(LOAD_RETRY_S)
-            else:
-                self._transactions, self._unresumed = loaded.found, deque(loaded.found.values())
-                if loaded.unreadable:
-                    _log.error("%s: %d malformed records are left out", self.log.partition, loaded.unreadable)
+            self._transactions = loaded.found
+            self._unresumed = deque(loaded.found.values())
+            if loaded.unreadable:
+                _log.error("%s: %d malformed records are left out", self.log.partition, loaded.unreadable)
         await in_slices(self._resume, self._unresumed)
         self.is_loaded = True
         _log.debug("%s: coordinator of %d transactional ids", self.log.partition, len(self._transactions))
@@ -199,7 +193,7 @@ class TransactionShard:
         A request that arrives before the previous transaction is complete waits for it, which avoids the client's retry
         backoff.
         """
-        patience = asyncio.get_running_loop().time() + CONCURRENT_WAIT_S
+        deadline = asyncio.get_running_loop().time() + CONCURRENT_WAIT_S
         new_id: ProducerId | None = None
         while not self._closed:
             if name not in self._underway:
@@ -214,7 +208,7 @@ class TransactionShard:
                         return code, decision.store
                 elif decision.error is not ErrorCode.CONCURRENT_TRANSACTIONS:
                     return decision.error, known
-            if not await self._changes(name, patience):
+            if not await self._changes(name, deadline):
                 return ErrorCode.CONCURRENT_TRANSACTIONS, None
         return ErrorCode.NOT_COORDINATOR, None
 
@@ -286,7 +280,7 @@ class TransactionShard:
         """Tell every partition the outcome, then note that the transaction is complete."""
         # An attempt that failed may have completed it. Another marker could then end the next transaction (I10).
         while transaction.transactional_id in self._underway:
-            await sleep(LOAD_RETRY_S)
+            await sleep(STORE_RETRY_S)  # The job is not idle: it waits for a commit.
         if self._transactions.get(transaction.transactional_id) is not transaction:
             return
         await self._sender.end(
@@ -296,11 +290,16 @@ class TransactionShard:
             # Version 0.2.0 stored some decisions as if they had raised the epoch. Partitions would refuse their markers.
             raises_epoch=transaction.raises_epoch and not is_recovered,
         )
-        while await self._store(decide.completed(transaction, now_ms=self._clock.now_ms())) is not _NONE:
+        while True:
+            code = await self._store(decide.completed(transaction, now_ms=self._clock.now_ms()))
+            if code is _NONE:
+                runner.succeeded()
+                return
             # A lapsed lease is no reason to give up: it may return, and then no other coordinator comes.
             if self._closed:
                 return  # the next coordinator finds the decision in the log
-            await sleep(LOAD_RETRY_S)
+            runner.failed(f"{self.log.partition} cannot store that the transaction is complete: {code.name}")
+            await runner.pause(STORE_RETRY_S)
 
     async def _abort_overdue(self) -> None:
         """Failed aborts need no handling here: `Deadlines` calls again while a transaction is overdue."""
@@ -314,13 +313,14 @@ class TransactionShard:
                 await asyncio.gather(*map(self._abort, exhausted))
                 if stored:
                     await asyncio.wait(stored, timeout=STORE_TIMEOUT_S)
+                runner.progressed()
         finally:
             self._is_aborting = False
 
     def _begin_aborts(self, names: list[str]) -> tuple[list[asyncio.Future[ErrorCode]], list[str]]:
         """Return the appends, and the ids that need a new producer id first.
 
-        This has marks, because the deadlines of all shards may pass at the same moment.
+        May pause. The deadlines of all shards can pass at the same moment.
         """
         stored, exhausted = [], []
         for name in sliced(names):

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.zookeeper.sessions import PURPOSE, Client, PortParts, Sessions
 from raftkafka.metadata.znodes.draft import Outcome
@@ -44,6 +44,7 @@ class ChangeQueue:
             while client.queue:
                 operation, reply = client.queue.popleft()
                 problem = await self._carry_out(client, operation, reply)
+                runner.progressed()
                 if problem is not None:
                     self._sessions.end(client, problem)
         finally:

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Callable
 from functools import partial
 from typing import Final
 
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.jobs.background import Tasks
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
@@ -31,6 +31,7 @@ from raftkafka.model.api.znodes import (
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, RaftIndex
+from raftkafka.model.limited_log import LimitedLog
 from raftkafka.model.settings.values import ZooKeeperSettings
 from raftkafka.model.zookeeper.acl import Identity
 from raftkafka.model.zookeeper.ops import Operation
@@ -90,8 +91,7 @@ class Sessions:
         self.by_id: dict[int, Client] = {}
         self._connecting: dict[ZooKeeperLink, None] = {}
         self._touching = False
-        self._refused = 0
-        self._refusal_logged_s = float("-inf")
+        self._refusal_log = LimitedLog(_log, again_s=REFUSAL_LOG_INTERVAL_S)
 
     def connect(
         self, link: ZooKeeperLink, request: ConnectRequest, answer: Callable[[ConnectResponse | None], None]
@@ -119,13 +119,8 @@ class Sessions:
 
     def _refuse(self, link: ZooKeeperLink, sessions: int) -> None:
         """Logged at intervals: clients try again at once."""
-        self._refused += 1
-        now = _now()
-        if now >= self._refusal_logged_s + REFUSAL_LOG_INTERVAL_S:
-            self._refusal_logged_s = now
-            many = f", and {self._refused - 1} more since the last such message" if self._refused > 1 else ""
-            _log.warning("refusing a session of %s%s: there are %d", link.host, many, sessions)
-            self._refused = 0
+        text = f"refusing a session of {link.host}: there are {sessions}"
+        self._refusal_log.write(logging.WARNING, text, now=_now(), key="too many sessions")
 
     async def _connect(
         self, link: ZooKeeperLink, request: ConnectRequest, answer: Callable[[ConnectResponse | None], None]
@@ -208,7 +203,7 @@ class Sessions:
     async def _touch(self) -> None:
         """While there are clients, report their activity to the controller and check that it is reachable."""
         while self.by_link:
-            await sleep(TOUCH_INTERVAL_S)
+            await runner.pause(TOUCH_INTERVAL_S)
             if not self._parts.has_lease():
                 for client in list(self.by_link.values()):
                     self.end(client, "this node cannot reach the controller")
@@ -220,6 +215,7 @@ class Sessions:
         now = _now()
         news = [client for client in self.by_link.values() if client.heard_s > client.told_s]
         if not news:
+            runner.succeeded()
             return
         heard = tuple(
             [
@@ -231,8 +227,9 @@ class Sessions:
             request = TouchZkSessions(broker_id=self._parts.node_id, heard=heard)
             await self._parts.channel.ask(request, timeout_s=self._parts.timeout_s, purpose=PURPOSE)
         except ApiError as error:
-            _log.debug("could not report %d sessions to the controller: %s", len(news), error)
+            runner.failed(f"the controller cannot be told which sessions are alive: {error}")
             return
+        runner.succeeded()
         for client in news:
             client.told_s = now
 
