@@ -81,7 +81,7 @@ class Promised:
             if batch is None or batch.content != content:
                 batch = self.truncated.get(content) if offset >= self.acknowledged else None
             if batch is None:
-                problems.append(f"J2: {self} has a batch at offset {offset} that was removed or never appended")
+                problems.append(f"W2: {self} has a batch at offset {offset} that was removed or never appended")
             else:
                 found[offset] = batch
         newest = {batch.key: offset for offset, batch in found.items()} if log.config.compacts else {}
@@ -92,11 +92,11 @@ class Promised:
             if self.start <= offset < owed and offset not in found and newest.get(batch.key, -1) < offset
         ]
         if lost or end < owed:
-            problems.append(f"J1: {self} ends at {end} and lacks {lost[:5]}, of {self.acknowledged} acknowledged")
+            problems.append(f"W1: {self} ends at {end} and lacks {lost[:5]}, of {self.acknowledged} acknowledged")
         if log.log_start_offset < self.saved_start:
-            problems.append(f"J2: {self} starts at {log.log_start_offset}, and had saved {self.saved_start}")
+            problems.append(f"W2: {self} starts at {log.log_start_offset}, and had saved {self.saved_start}")
         if reported and not is_journal_damaged:
-            problems.append(f"J3: {reported}")
+            problems.append(f"W3: {reported}")
         self.start, self.committed = log.log_start_offset, min(self.committed, end)
         # A log start that is not saved may go back.
         self.batches = {offset: batch for offset, batch in self.batches.items() if offset < self.start} | found

@@ -100,7 +100,7 @@ class Lives(Feature):
             await self._live(is_last=True)
 
     def violations(self) -> Iterable[str]:
-        return [*self._problems[:3], *[f"J4: {each}" for each in self.run.history.unexpected[:3]]]
+        return [*self._problems[:3], *[f"W4: {each}" for each in self.run.history.unexpected[:3]]]
 
     def tally(self) -> Tally:
         return Tally(acknowledged=self.appended, read=self._read)
@@ -128,7 +128,7 @@ class Lives(Feature):
         except (StorageError, StartupError) as error:
             self.tell(f"refused: {error}")
             if not self._is_excused:
-                self.violate(f"J4: {error!r} on a sound disk")
+                self.violate(f"W4: {error!r} on a sound disk")
 
     async def guarded(self, work: Coroutine[Any, Any, None]) -> None:
         try:
@@ -137,7 +137,7 @@ class Lives(Feature):
         except DeadProcessError:
             pass
         except Exception as error:  # noqa: BLE001 - any other exception is a bug
-            self.violate(f"J4: {error!r} in {traceback.extract_tb(error.__traceback__)[-1]}")
+            self.violate(f"W4: {error!r} in {traceback.extract_tb(error.__traceback__)[-1]}")
 
     # Processes
 
@@ -164,7 +164,7 @@ class Lives(Feature):
         try:
             await asyncio.wait_for(self._ended.wait(), LIFE_MAX_S)
         except TimeoutError:
-            self.violate("J4: the process hangs")
+            self.violate("W4: the process hangs")
             self._crash("a wait")
         self.actions["journal sync that overtakes another"] += disk.overtaken
         await asyncio.sleep(0.001)
@@ -179,13 +179,13 @@ class Lives(Feature):
         broker = self._broker = Broker(self, disk)
         if broker.directory.directory.was_synced == self._is_damaged:
             self.violate(
-                f"J3: the journal is {'' if self._is_damaged else 'not '}damaged, and the start says otherwise"
+                f"W3: the journal is {'' if self._is_damaged else 'not '}damaged, and the start says otherwise"
             )
         workload = Workload(broker)
         await asyncio.wait(workload.open_all())
         for path in sorted(self._segment_names() - segments):
             if STRAY_SUFFIX not in path and disk.exists(path) and disk.file_size(path):
-                self.violate(f"J2: the start has brought back {path}")
+                self.violate(f"W2: the start has brought back {path}")
         if not is_last:
             await workload.run(self.random.choice([10, 40, 120]))
             if self.random.random() < 0.15:
@@ -196,7 +196,7 @@ class Lives(Feature):
             self.world.note_fault("stop")
             await broker.stop()
             if not self._is_excused and disk.exists(JOURNAL):
-                self.violate("J5: an orderly stop has left the journal")
+                self.violate("W5: an orderly stop has left the journal")
 
     def _segment_names(self) -> set[str]:
         return {

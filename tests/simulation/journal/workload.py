@@ -60,7 +60,7 @@ class Workload:
             self._broker.append(each, self._random.choice([10, 200, 900, 1_500]))
 
     async def settle(self) -> bool:
-        """Wait until all work has ended and every record is acknowledged (J4). False if the directory is offline."""
+        """Wait until all work has ended and every record is acknowledged (W4). False if the directory is offline."""
         broker = self._broker
 
         def is_settled() -> bool:
@@ -72,11 +72,11 @@ class Workload:
             )
 
         if not await _until(is_settled):
-            self._lives.violate("J4: an append or a task never ends")
+            self._lives.violate("W4: an append or a task never ends")
         return broker.directory.failed is None
 
     async def write_during_a_checkpoint(self) -> None:
-        """A small append is acknowledged although no sync of a segment ends (J4)."""
+        """A small append is acknowledged although no sync of a segment ends (W4)."""
         broker, disk, directory = self._broker, self._broker.disk, self._broker.directory
         with suppress(StorageError):
             if not await self.settle() or not (online := self._online()):
@@ -97,7 +97,7 @@ class Workload:
                     log = partition.log
                     self._lives.actions["write during a held checkpoint"] += 1
                     if not await _until(lambda: log.flushed_offset == log.log_end_offset or bool(directory.failed)):
-                        self._lives.violate(f"J4: an append to {log} waits for a checkpoint")
+                        self._lives.violate(f"W4: an append to {log} waits for a checkpoint")
             finally:
                 disk.gate.set()
 
