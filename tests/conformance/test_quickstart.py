@@ -1,6 +1,6 @@
 """The quickstart commands, verbatim except for the ports, with the tools of Kafka 2.4.1 and 4.4.0.
 
-They are rows F2 to F7 of docs/internals/requirements.md. The tools of 2.4.1 administer topics over the ZooKeeper port.
+They are rows F2 to F7 of tests/requirements.md. The tools of 2.4.1 administer topics over the ZooKeeper port.
 """
 
 from __future__ import annotations

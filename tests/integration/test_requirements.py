@@ -1,4 +1,4 @@
-"""Rows of docs/internals/requirements.md that no other test covers: one small test each, named after its row."""
+"""Rows of tests/requirements.md that no other test covers: one small test each, named after its row."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The load rows of docs/internals/requirements.md, measured by a real node's resource use. Nothing here is timed."""
+"""The load rows of tests/requirements.md, measured by a real node's resource use. Nothing here is timed."""
 
 from __future__ import annotations
 

@@ -259,7 +259,7 @@ class History:
     replicas: list[Replica] = field(default_factory=list)
     stranded: bool = False
     """The only eligible replica of a partition is on a damaged disk: an operator has to decide (see
-    docs/internals/verification.md). The final state of such a run cannot be checked."""
+    tests/simulation/README.md). The final state of such a run cannot be checked."""
     healed: bool = False
     not_healed: str = "the run did not get that far"
     unexpected: list[str] = field(default_factory=list)

@@ -9,7 +9,7 @@ from pathlib import Path
 from raftkafka.model.api import fetch, produce, topics
 
 ROOT = Path(__file__).parents[2]
-PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")])
+PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("tests/*.md")])
 
 
 def test_C1_what_is_not_offered_is_listed_and_indeed_not_there() -> None:

@@ -1,4 +1,4 @@
-"""docs/internals/requirements.md has every row, and every test that a row names exists."""
+"""tests/requirements.md has every row, and every test that a row names exists."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ ROWS: Final = {
     cells[0]: cells[1:]
     for cells in re.findall(
         r"^\| ([A-G]\d+) \| ([^|]+) \| ([^|]+) \|$",
-        (ROOT / "docs" / "internals" / "requirements.md").read_text(encoding="utf-8"),
+        (ROOT / "tests" / "requirements.md").read_text(encoding="utf-8"),
         re.MULTILINE,
     )
 }

@@ -12,7 +12,16 @@ extensions = ["myst_parser", "tools.site.navigation", "tools.site.links", "tools
 
 root_doc = "README"
 source_suffix = ".md"
-include_patterns = ["*.md", "benchmarks/*.md", "deploy/*.md", "docs/**", "ops/**", "tests/conformance/clients/*.md"]
+include_patterns = [
+    "*.md",
+    "benchmarks/*.md",
+    "deploy/*.md",
+    "docs/**",
+    "ops/**",
+    "tests/*.md",
+    "tests/conformance/clients/*.md",
+    "tests/simulation/*.md",
+]
 exclude_patterns = [".*", "build", "dist", "raftkafka"]
 
 # The pages are CommonMark with tables, and their headings have the anchors that GitHub gives them.
