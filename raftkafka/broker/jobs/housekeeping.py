@@ -1,18 +1,18 @@
 """Periodic tasks of a broker: checkpoints, retention, detection of lagging followers.
 
 Layer 3. Every duty is an entry of one table with its interval. A duty that fails with a storage error has already taken
-its log directory offline, or noted that it is full (`disk_space`); the others continue.
+its log directory offline, or noted that it is full (`disk_space`); the others continue. The error becomes a problem of
+the node if the next round fails too.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from functools import partial
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.errors import DiskFullError, StorageError
 from raftkafka.model.frozen import frozen
@@ -22,6 +22,8 @@ _log = logging.getLogger("raftkafka.housekeeping")
 
 @frozen
 class Duty:
+    """Periodic work. `interval_s` is the pause before each round, including the first."""
+
     name: TaskKind
     interval_s: float
     work: Callable[[], Awaitable[None]]
@@ -48,18 +50,17 @@ class Housekeeping:
         await self._tasks.stop()
 
     async def _repeat(self, duty: Duty, turn: asyncio.Lock) -> None:
-        while True:
-            await sleep(duty.interval_s)
-            await self._work(duty, turn)
+        await runner.pause(duty.interval_s)
+        await runner.repeat(partial(self._work, duty, turn), every_s=duty.interval_s)
 
     @staticmethod
     async def _work(duty: Duty, turn: asyncio.Lock) -> None:
         async with turn:
             try:
                 await duty.work()
-            except DiskFullError as error:
-                # The directory has already reported this. It recurs every few seconds, and logging needs disk space
-                # too.
-                _log.debug("%s: %s", duty.name, error)
             except StorageError as error:
-                _log.error("%s: %s", duty.name, error)
+                # A full directory has already logged that. It recurs every few seconds, and logging needs disk space too.
+                if not isinstance(error, DiskFullError):
+                    _log.error("%s: %s", duty.name, error)
+                # The next round skips a directory that has gone offline, and may find that a full one has space again.
+                runner.failed(runner.cause_of(error), grace_s=duty.interval_s + runner.GRACE_S)

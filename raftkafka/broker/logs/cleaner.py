@@ -12,13 +12,16 @@ import posixpath
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 from typing import Final, Protocol, TypeVar
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.logs.reporting import PassProblems, run_step
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, StorageError
+from raftkafka.model.limited_log import LimitedLog
 from raftkafka.model.settings.values import LogSettings
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
@@ -29,23 +32,26 @@ _log = logging.getLogger("raftkafka.cleaner")
 
 CHECKPOINT_INTERVAL_MS: Final = 5_000
 """The checkpoint lists all logs of a directory, so it is not written after each of many small logs."""
-
+UNDECODABLE_AGAIN_S: Final = 86_400.0
+"""Every compaction of a log meets the same undecodable batches, so they are logged only this often."""
 
 _T = TypeVar("_T")
 
 
 class LoopWorkers:
-    """Implements `storage.cleanup.cleaning_reader.Workers` on the running event loop."""
+    """Implements `storage.cleanup.cleaning_reader.Workers` on the running event loop. Each step counts as progress."""
 
     @property
     def compiled(self) -> bool:
         return sifting.IS_COMPILED
 
     def in_slices(self, work: Callable[[], _T], /) -> Awaitable[_T]:
-        return in_slices(work)
+        return run_step(work)
 
-    def in_thread(self, work: Callable[[], _T], /) -> Awaitable[_T]:
-        return asyncio.get_running_loop().run_in_executor(None, work)
+    async def in_thread(self, work: Callable[[], _T], /) -> _T:
+        result = await asyncio.get_running_loop().run_in_executor(None, work)
+        runner.progressed()
+        return result
 
 
 class HoldsLogs(Protocol):
@@ -63,11 +69,15 @@ class HoldsLogs(Protocol):
 
 
 class LogCleaner:
+    """Compacts logs and trims mirrors. A log for which the disk has too few free bytes is a problem of the node."""
+
     def __init__(self, *, logs: HoldsLogs, settings: Callable[[], LogSettings], clock: Clock) -> None:
         self._logs = logs
         self._settings = settings
         self._clock = clock
-        self._told: set[str] = set()
+        self._undecodable_log = LimitedLog(_log, again_s=UNDECODABLE_AGAIN_S)
+        self._uncompacted = PassProblems(TaskKind.COMPACTION)
+        self._untrimmed = PassProblems(TaskKind.RETENTION)
 
     async def clean_all(self) -> None:
         """Compact logs until none is dirty enough."""
@@ -88,7 +98,7 @@ class LogCleaner:
         unsaved: dict[str, Partition] = {}
         saved_ms, any_cleaned = self._clock.now_ms(), False
         for partition in partitions:
-            if await in_slices(self._cleanable, partition) is not None and await self._clean(partition):
+            if await run_step(partial(self._cleanable, partition)) is not None and await self._clean(partition):
                 unsaved[posixpath.dirname(partition.log.directory)] = partition
                 any_cleaned = True
             if partition.log.cleanup.is_retention_put_off:  # a busy log is compacted at nearly every check
@@ -97,6 +107,7 @@ class LogCleaner:
                 while unsaved:
                     await self._logs.save_cleaner_offset(unsaved.popitem()[1])
                 saved_ms = self._clock.now_ms()
+        self._uncompacted.end_pass()
         return any_cleaned
 
     def _cleanable(self, partition: Partition) -> Cleanable | None:
@@ -120,7 +131,7 @@ class LogCleaner:
         for partition in await in_slices(self._mirrors):
             trimming, now_ms = partition.log.trimming, self._clock.now_ms()
             # The log may be closed or truncated during a read.
-            with self._contained(partition, "trimmed"), suppress(ApiError):
+            with self._contained(partition, self._untrimmed), suppress(ApiError):
                 if trimming.roll_if_overdue():
                     await self._logs.sync_files(partition)
                 size_bytes = await trimming.due_bytes(now_ms)
@@ -130,20 +141,27 @@ class LogCleaner:
                     committed = partition.high_watermark
                     if freed := await trimming.trim(high_watermark=committed, now_ms=now_ms, workers=LoopWorkers()):
                         _log.info("%s: %d bytes below the log start deleted", partition, freed)
+                elif size_bytes:
+                    cause = (
+                        f"the disk has too few free bytes to rewrite the first segment, which needs {2 * size_bytes}"
+                    )
+                    self._untrimmed.note(str(partition), cause)
             if partition.log.cleanup.is_retention_put_off:
                 await self._logs.catch_up_retention(partition)
+            runner.progressed()
             await sleep(0)
+        self._untrimmed.end_pass()
 
     def _mirrors(self) -> list[Partition]:
         return [each for each in sliced(list(self._logs.online_partitions())) if each.log.config.is_mirror]
 
     @contextmanager
-    def _contained(self, partition: Partition, verb: str) -> Iterator[None]:
+    def _contained(self, partition: Partition, problems: PassProblems) -> Iterator[None]:
         try:
             yield
         except DiskFullError as error:
             # Nothing is lost; the next check retries.
-            _log.warning("%s: cannot be %s: %s", partition, verb, error)
+            problems.note(str(partition), f"its segments cannot be rewritten: {error}")
         except CorruptionError as error:
             partition.take_offline(error)
         except StorageError as error:
@@ -153,7 +171,7 @@ class LogCleaner:
 
     async def _clean(self, partition: Partition) -> bool:
         cleaned = None
-        with self._contained(partition, "compacted"):
+        with self._contained(partition, self._uncompacted):
             cleaned = await partition.log.cleanup.clean(
                 high_watermark=partition.high_watermark,
                 now_ms=self._clock.now_ms(),
@@ -170,9 +188,8 @@ class LogCleaner:
             cleaned.bytes_before,
             cleaned.bytes_after,
         )
-        if cleaned.unread_batches and str(partition) not in self._told:
-            self._told.add(str(partition))
-            _log.warning(
-                "%s: %d batches are left as they are, because they cannot be decoded", partition, cleaned.unread_batches
-            )
+        if cleaned.unread_batches:
+            text = f"{partition}: {cleaned.unread_batches} batches are left as they are, because they cannot be decoded"
+            now = asyncio.get_running_loop().time()
+            self._undecodable_log.write(logging.WARNING, text, now=now, key=str(partition))
         return True

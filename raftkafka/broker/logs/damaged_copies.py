@@ -8,13 +8,14 @@ election may choose one with fewer records.
 from __future__ import annotations
 
 import logging
-from asyncio.tasks import sleep
 from contextlib import suppress
+from functools import partial
 from typing import Final, NamedTuple
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.directory_in_use import DirectoryInUse
+from raftkafka.broker.logs.reporting import run_long_step
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.errors import FileError, StorageError
@@ -64,14 +65,14 @@ class DamagedCopies:
 
     async def _watch(self) -> None:
         while self._copies and self._opened.failed is None:
-            await sleep(LOOK_S)
+            await runner.pause(LOOK_S)
             await self._make_room()
 
     async def _make_room(self) -> None:
         with suppress(StorageError), self._opened.using_device():
             while (copy := await in_slices(self._take_next)) is not None:
                 _log.warning("removing the damaged log %s, because its replacement needs the space", copy.path)
-                await in_slices(self._opened.directory.remove, copy.path)
+                await run_long_step(partial(self._opened.directory.remove, copy.path))
 
     def _take_next(self) -> _Copy | None:
         """A copy that must go and may go. May pause."""

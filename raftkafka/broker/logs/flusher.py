@@ -47,10 +47,17 @@ _Parts = list[tuple[Flushable, list[File], Offset]]
 class _Waiter:
     """A caller of `next_sync`: the partitions whose sync has yet to begin, and those whose sync has yet to end."""
 
-    __slots__ = ("done", "syncing", "waiting")
+    __slots__ = ("done", "on_progress", "syncing", "waiting")
 
-    def __init__(self, done: asyncio.Future[None], waiting: set[Flushable], syncing: set[Flushable]) -> None:
+    def __init__(
+        self,
+        done: asyncio.Future[None],
+        waiting: set[Flushable],
+        syncing: set[Flushable],
+        on_progress: Callable[[], None] | None,
+    ) -> None:
         self.done = done
+        self.on_progress = on_progress
         self.waiting = waiting
         self.syncing = syncing
 
@@ -96,17 +103,19 @@ class Flusher:
         if self._waiters:
             self._release()
 
-    async def next_sync(self, among: Collection[Flushable] | None = None) -> None:
+    async def next_sync(
+        self, among: Collection[Flushable] | None = None, *, on_progress: Callable[[], None] | None = None
+    ) -> None:
         """Wait until everything requested so far has been synced (or has failed: then the partitions are offline).
 
-        `among` limits the wait to some partitions.
+        `among` limits the wait to some partitions. `on_progress` is called when a sync ends but the wait goes on.
         """
         if among is None:
             among = [*self._ready, *self._syncing]
         waiting = {each for each in among if each in self._ready or self._syncing.get(each)}
         syncing = {each for each in among if each in self._syncing}
         if waiting or syncing:
-            self._waiters.append(_Waiter(done := self._loop.create_future(), waiting, syncing))
+            self._waiters.append(_Waiter(done := self._loop.create_future(), waiting, syncing, on_progress))
             await done
 
     # Use callbacks: a task and its extra loop iterations would cost as much as the sync.
@@ -213,6 +222,8 @@ class Flusher:
         for waiter in waiters:
             if waiter.waiting or waiter.syncing:
                 self._waiters.append(waiter)
+                if waiter.on_progress is not None:
+                    waiter.on_progress()
             elif not waiter.done.done():
                 waiter.done.set_result(None)
 

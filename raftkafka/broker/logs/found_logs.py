@@ -24,6 +24,7 @@ from raftkafka.model.ids import (
     TopicId,
     TopicIdPartition,
 )
+from raftkafka.model.listing import some
 from raftkafka.storage.directory.state import LogName, LogState
 
 _log = logging.getLogger("raftkafka.log")
@@ -167,13 +168,13 @@ class FoundLogs:
         waiting = [name for name, leader in missing if leader == NO_NODE]
         fetched = [name for name, leader in missing if leader not in (NO_NODE, own)]
         if fetched:
-            _log.warning("%s missing, fetched again from the leaders: %s", _counted(fetched), _listed(fetched))
+            _log.warning("%s missing, fetched again from the leaders: %s", _counted(fetched), some(fetched, NAMES_MAX))
         if waiting:
             _log.error(
                 "%s missing, and no other replica is known to be complete: %s. They stay offline until a start finds them, "
                 "or until `rk cluster elect-leaders --unclean` elects a leader without them",
                 _counted(waiting),
-                _listed(waiting),
+                some(waiting, NAMES_MAX),
             )
 
 
@@ -193,11 +194,6 @@ def _move_state(name: LogName, log: LogState, source: OpenLogDir, target: OpenLo
 
 def _counted(names: list[str]) -> str:
     return "1 log is" if len(names) == 1 else f"{len(names)} logs are"
-
-
-def _listed(names: list[str]) -> str:
-    more = f" and {len(names) - NAMES_MAX} more" if len(names) > NAMES_MAX else ""
-    return ", ".join(names[:NAMES_MAX]) + more
 
 
 def _is_expected(image: Image, name: LogName, listed: LogState, node_id: NodeId) -> bool:

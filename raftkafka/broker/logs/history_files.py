@@ -11,14 +11,13 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
 from crc32c import crc32c
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.found_logs import is_wanted
 from raftkafka.broker.logs.log_dir import OpenLogDir
@@ -182,5 +181,5 @@ class HistoryFiles:
             self._changed.clear()
             async with self._round:
                 await self.save_all()
-            await sleep(PAUSE_S)
-            await self._changed.wait()
+            await runner.pause(PAUSE_S)
+            await runner.idle(self._changed.wait())

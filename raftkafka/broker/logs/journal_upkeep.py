@@ -9,20 +9,22 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, suppress
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.directory_in_use import DirectoryInUse
 from raftkafka.broker.logs.flusher import SHARE, SHARE_MIN, Flusher
 from raftkafka.broker.logs.journal_writer import PORTION_BYTES, JournalWriter
 from raftkafka.broker.logs.late_sync import AFTER_JOURNAL_S, LateSync
+from raftkafka.broker.logs.reporting import progress_callback
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.errors import CorruptionError, DiskFullError, FileError, StorageError
 from raftkafka.model.ids import Offset, TopicIdPartition
+from raftkafka.model.limited_log import LimitedLog
 from raftkafka.ports.disk import Disk
 from raftkafka.storage.journal.replay import Journaled, Piece, note_replayed, replay
 from raftkafka.storage.journal.ring import Journal, Mark
@@ -34,6 +36,15 @@ HURRY_FROM_SHARE: Final = 0.9
 """While less of the journal is in use, a checkpoint syncs a portion at a time, which leaves the device to the commits."""
 RETRY_S: Final = 1.0
 WARN_EVERY_S: Final = 60.0
+FAILURE_LASTS_S: Final = 10.0
+"""Only appends start another attempt, so a failure that does not recur within this time is no longer a problem."""
+
+
+class _Turn(asyncio.Lock):
+    """The lock of the journal. Its holder may sync thousands of logs and has its own alarm, so a waiting job is idle."""
+
+    async def __aenter__(self) -> None:
+        await runner.idle(self.acquire())
 
 
 class JournalUpkeep:
@@ -60,10 +71,10 @@ class JournalUpkeep:
         self._is_wanted = is_wanted
         self._new_id = new_id
         self._now = asyncio.get_running_loop().time
-        self._turn = asyncio.Lock()
+        self._turn = _Turn()
         self._task = background.Single(TaskKind.JOURNAL_CHECKPOINT, self._run, of=journal.path)
         self._is_closed = self._has_tried = False
-        self._warned_at = float("-inf")
+        self._warnings = LimitedLog(_log, again_s=WARN_EVERY_S)
         self._is_left = left is not None
         self._unreplayed: dict[TopicIdPartition, list[Piece]] = {} if left is None else left.pieces
         self._ends = {} if left is None else left.ends
@@ -171,6 +182,7 @@ class JournalUpkeep:
                 _log.error("%s", error)
                 is_damaged = self._keeps_file = True  # the recovery of this log finds the gap
             note_replayed(self._journal.state, name, self._ends.get(key, Offset(0)), is_damaged=is_damaged)
+            runner.progressed()
         self._unreplayed.pop(key, None)
         return written
 
@@ -181,6 +193,7 @@ class JournalUpkeep:
             self._task.start()
 
     async def _run(self) -> None:
+        key = ProblemKey(TaskKind.JOURNAL_CHECKPOINT, self._journal.path)
         try:
             await self.checkpoint()
             async with self._turn:
@@ -188,11 +201,14 @@ class JournalUpkeep:
                     with self._directory.taking_offline(StorageError, unless=DiskFullError):
                         await self._journal.create(self._new_id())
         except DiskFullError as error:
-            self._warn(f"each log is synced by itself: {error}")
+            cause = f"each log is synced by itself: {error}"
+            node_problems().note(key, cause, grace_s=runner.GRACE_S, lasts_s=FAILURE_LASTS_S)
         except StorageError:
             return  # the directory is offline, and has logged why
+        else:
+            node_problems().solve(key)
         if not self._journal.takes_commits:
-            await sleep(RETRY_S)
+            await runner.pause(RETRY_S)
 
     async def checkpoint(self) -> None:
         """Sync the logs that rely on the journal, and release its commits."""
@@ -240,7 +256,8 @@ class JournalUpkeep:
     async def _sync(self, partitions: list[Partition]) -> None:
         for partition in partitions:
             self._flusher.request(partition)
-        await self._flusher.next_sync(partitions)
+        await self._flusher.next_sync(partitions, on_progress=progress_callback())
+        runner.progressed()
         self._check()
 
     def _portions(self, partitions: list[Partition]) -> Iterator[list[Partition]]:
@@ -255,9 +272,8 @@ class JournalUpkeep:
             raise StorageError(f"{self._journal.path} is offline: {self._directory.failed}")
 
     def _warn(self, why: str) -> None:
-        if self._now() - self._warned_at >= WARN_EVERY_S:
-            self._warned_at = self._now()
-            _log.warning("%s: %s", self._journal.path, why)
+        path = self._journal.path
+        self._warnings.write(logging.WARNING, f"{path}: {why}", now=self._now(), key=path)
 
     # The end
 

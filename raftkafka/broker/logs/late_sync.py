@@ -6,12 +6,11 @@ a start could not tell damage from a write that a power loss has torn.
 
 from __future__ import annotations
 
-from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.errors import StorageError
 
@@ -43,4 +42,4 @@ class LateSync:
             self._is_requested = False
             with suppress(StorageError):  # the directory has reported that it is full or offline
                 await self._sync()
-                await sleep(self._pause_s)
+                await runner.pause(self._pause_s)

@@ -12,10 +12,11 @@ import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.configs.live_settings import LiveSettings
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.damaged_copies import DamagedCopies
 from raftkafka.broker.logs.flusher import Flusher
@@ -24,6 +25,7 @@ from raftkafka.broker.logs.history_files import HistoryFiles
 from raftkafka.broker.logs.journal_upkeep import JournalUpkeep
 from raftkafka.broker.logs.journal_writer import JournalWriter, journaled_logs_max
 from raftkafka.broker.logs.log_dir import OpenLogDir
+from raftkafka.broker.logs.reporting import PassProblems, progress_callback, run_long_step, run_step
 from raftkafka.broker.partitions.disk_space import DiskSpace, Health
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
@@ -106,6 +108,7 @@ class LogDirs:
         self._unusable: dict[str, StorageError] = {}
         """Log directories that could not be opened; they are offline."""
         self._is_closing = False
+        self._undeleted = PassProblems(TaskKind.REPLICA_LOG)
         self.links: dict[str, str] = {}
         """The targets of the partition directories that are symbolic links, each with its log directory."""
         self.cluster_id = ""
@@ -296,7 +299,7 @@ class LogDirs:
             acknowledges_unsynced=self._settings.log.flush_policy is not FlushPolicy.GROUP,
             open_segments=self._open_segments,
             journal=opened.journal,
-            run=in_slices,
+            run=run_step,
         )
         try:
             if log.corruption is None:
@@ -421,7 +424,8 @@ class LogDirs:
         _log.debug("%s: deleted", partition)
 
     async def _delete_directory(self, opened: OpenLogDir, path: str) -> None:
-        await in_slices(opened.directory.remove, await opened.directory.discard(path, unique=self._new_id()))
+        discarded = await opened.directory.discard(path, unique=self._new_id())
+        await run_long_step(partial(opened.directory.remove, discarded))
 
     def _let_go(self, partition: Partition) -> OpenLogDir:
         """Forget a partition, but keep its location until the log is removed. A later log of the same name inherits
@@ -469,8 +473,9 @@ class LogDirs:
                         raise error
             if opened.failed is None:
                 with suppress(StorageError), opened.using_device():
-                    await in_slices(opened.directory.finish_deletions)
+                    await run_long_step(opened.directory.finish_deletions)
             self.history.settle(opened)
+        self._undeleted.end_pass()
 
     async def _delete_stray(self, opened: OpenLogDir, key: TopicIdPartition, topic: str) -> None:
         opened.found.pop(key, None)
@@ -481,10 +486,13 @@ class LogDirs:
             with opened.using_device():
                 await self._clear_away(opened, key, topic)
         except StorageError as error:
-            _log.warning("%s-%d is no longer needed, but stays for now: %s", topic, key.partition, error)
+            if opened.failed is None:
+                cause = f"it cannot be deleted, and a restart of the node tries again: {error}"
+                self._undeleted.note(f"the unneeded log of {topic}-{key.partition}", cause)
             return
         del opened.unfinished[key]
         self._dir_of.pop(key, None)
+        runner.progressed()
 
     async def _clear_away(self, opened: OpenLogDir, key: TopicIdPartition, topic: str) -> None:
         if opened.directory.has(topic, key):
@@ -557,6 +565,7 @@ class LogDirs:
             gone = 0
             while opened.holds(partition) and partition.offline is None:
                 gone += (count := self._delete_some_segments(opened, partition))
+                runner.progressed()
                 if count < SEGMENTS_AT_ONCE:
                     break
                 pause()
@@ -592,7 +601,7 @@ class LogDirs:
 
         for opened in self._responsive():
             await in_slices(request_in, opened)
-            await opened.flusher.next_sync()
+            await opened.flusher.next_sync(on_progress=progress_callback())
 
     async def delete_old_segments(self) -> None:
         """Retention, over whole closed segments below the high watermark."""
@@ -633,6 +642,7 @@ class LogDirs:
             for partition in opened.online():
                 with background.contained(TaskKind.PRODUCER_EXPIRY, of=partition):
                     partition.log.cleanup.expire_producers(now_ms=self._clock.now_ms(), expiration_ms=expiration_ms)
+                runner.progressed()
 
         for opened in self._online():
             await in_slices(expire_in, opened)
@@ -689,6 +699,7 @@ class LogDirs:
                 await work(opened)
             except StorageError as error:
                 refusal = error
+            runner.progressed()
         if refusal is not None:
             raise refusal
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.metadata_store import MetadataStore
@@ -68,6 +68,7 @@ class CatchUp:
                         self._rest()
             finally:
                 waited.set_result(None)
+            runner.progressed()
 
     def _rest(self) -> None:
         self._rests_until = self._now() + REST_S

@@ -17,6 +17,7 @@ from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.model.api.node_files import CheckNodeFiles, CheckNodeFilesResponse, FileProblem
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
+from raftkafka.model.limited_log import LimitedLog
 from raftkafka.ports.node_files import NodeFiles
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 
@@ -24,6 +25,7 @@ _log = logging.getLogger("raftkafka.node")
 
 LOOK_INTERVAL_S: Final = 1.0
 ASK_INTERVAL_S: Final = 10.0
+WARN_AGAIN_S: Final = 600.0
 WAIT_S: Final = 1.5
 """The timeout for a node that answers by itself. One that asks the others first gets twice as long."""
 
@@ -41,7 +43,7 @@ class FileWatch:
         self._asked: set[NodeId] = set()
         self._due_at = 0.0
         self._is_scraped = False
-        self._said: tuple[FileProblem, ...] = ()
+        self._warnings = LimitedLog(_log, again_s=WARN_AGAIN_S)
 
     async def look(self) -> None:
         """Call this every `LOOK_INTERVAL_S`."""
@@ -50,10 +52,9 @@ class FileWatch:
         if files.depends_on_peers or (is_due and (files.has_tls_between_nodes or self._is_scraped)):
             self._due_at, self._is_scraped = self._now() + ASK_INTERVAL_S, False
             await self.ask_others()
-        said, self._said = self._said, files.problems()
-        for each in self._said:
-            if each.prevents_restart and each not in said:
-                _log.error("do not restart this node: %s", each.text)
+        for each in files.problems():
+            if each.prevents_restart:
+                self._warnings.write(logging.ERROR, f"do not restart this node: {each.text}", now=self._now())
 
     def own_problems(self) -> tuple[FileProblem, ...]:
         return self._files.problems()

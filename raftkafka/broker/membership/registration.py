@@ -10,12 +10,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from asyncio.tasks import sleep
 from collections.abc import Callable
 from functools import partial
 from typing import Protocol
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.metadata_store import MetadataStore
@@ -27,6 +26,7 @@ from raftkafka.model.api.upkeep import SetMachine
 from raftkafka.model.errors import ApiError, ErrorCode, StartupError, UnfitSettingsError
 from raftkafka.model.features import SUPPORTED, UPKEEP, FeatureRange
 from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, DirectoryId, NodeId
+from raftkafka.model.limited_log import LimitedLog
 from raftkafka.model.settings.values import ControllerSettings
 
 _log = logging.getLogger("raftkafka.membership")
@@ -113,6 +113,8 @@ class Registration:
         self.removed = False
         """True once the cluster has removed this broker. It registers again only at its next start."""
         self.last_error = "not registered yet"
+        """Why the node is not ready. The cluster sees such a node as down, so this is not in the table of problems."""
+        self._waiting_log = LimitedLog(_log)
         store.subscribe(self._on_change)
 
     def start(self, listeners: tuple[api.ListenerEndpoint, ...]) -> None:
@@ -174,12 +176,13 @@ class Registration:
             ok = await self._heartbeat() if registered else await self._register(listeners)
             settled = ok and registered and (not self.fenced) and not self._shutting_down
             # A slow response has used up a part of the lease, so the interval counts from the request.
-            await self._pause(max(0.0, began + self._heartbeat_s - self._now()) if settled else RETRY_S)
+            pause_s = max(0.0, began + self._heartbeat_s - self._now()) if settled else RETRY_S
+            await runner.pause(pause_s, wake=self._wake)
 
     async def _stay_out(self) -> None:
         """Wait while this node is removed. A voter must register again, or it could lead without an address."""
         while not (self._is_voter() and self._has_applied_removal()):
-            await sleep(self._heartbeat_s)
+            await runner.pause(self._heartbeat_s)
         self.removed, self.broker_epoch = False, NO_BROKER_EPOCH
 
     def _has_applied_removal(self) -> bool:
@@ -198,13 +201,6 @@ class Registration:
                 await self._channel.ask(request, timeout_s=self._timeout_s)
             except ApiError as error:
                 self._note(str(error))
-
-    async def _pause(self, seconds: float) -> None:
-        try:
-            async with asyncio.timeout(seconds):
-                await self._wake.wait()
-        except TimeoutError:
-            return
 
     async def _register(self, listeners: tuple[api.ListenerEndpoint, ...]) -> bool:
         # First, because it may change the ids of the log directories.
@@ -291,6 +287,5 @@ class Registration:
         return True
 
     def _note(self, problem: str) -> None:
-        if problem != self.last_error:
-            self.last_error = problem
-            _log.info("waiting for the controller: %s", problem)
+        self.last_error = problem
+        self._waiting_log.write(logging.INFO, f"waiting for the controller: {problem}", now=self._now())

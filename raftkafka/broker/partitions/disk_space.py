@@ -15,9 +15,11 @@ from collections.abc import Callable
 from enum import Enum
 from typing import Final
 
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.disk_room import DiskRoom, margin_bytes
 from raftkafka.model.errors import DiskFullError, NoDescriptorError, StorageError
 from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.limited_log import LimitedLog
 from raftkafka.ports.disk import Disk
 
 _log = logging.getLogger("raftkafka.log")
@@ -25,6 +27,7 @@ _log = logging.getLogger("raftkafka.log")
 LOOK_S: Final = 1.0
 LOOK_MAX_S: Final = 60.0
 """The longest interval between checks of a full disk. The interval doubles whenever the disk fills up again quickly."""
+LOOKS: Final = Backoff(first_s=LOOK_S, max_s=LOOK_MAX_S)
 TRIAL_BYTES: Final = 1 << 20
 """Written and removed again before a disk counts as having space: a quota does not show in its free bytes."""
 TRIAL_FILE: Final = "space-trial"
@@ -46,11 +49,12 @@ class DiskSpace:
         self._disk = disk
         self.directory = directory
         self._changed = changed
-        self._pause_s = LOOK_S
+        self._fillings = 0
+        """How often in a row the disk has filled up soon after it had space again, counted from 1."""
         self._freed_at = float("-inf")
         self._timer: asyncio.TimerHandle | None = None
         self._awaited_bytes = 0
-        self._warned_at = float("-inf")
+        self._warnings = LimitedLog(_log, again_s=LOOK_MAX_S)
         self.catching_up: set[TopicIdPartition] = set()
         """The followers here that have a working leader, are not in sync, and do not move in."""
         self.refusal: DiskFullError | None = None
@@ -64,9 +68,10 @@ class DiskSpace:
             return
         self.refusal = error
         loop = asyncio.get_running_loop()
-        soon = loop.time() - self._freed_at < LOOK_MAX_S
-        self._pause_s = min(2 * self._pause_s, LOOK_MAX_S) if soon else LOOK_S
-        self._timer = loop.call_later(self._pause_s, self._look)
+        if loop.time() - self._freed_at >= LOOK_MAX_S:
+            self._fillings = 0
+        self._fillings += 1
+        self._timer = loop.call_later(LOOKS.delay_s(self._fillings), self._look)
         _log.error("the log directory %s is full, its partitions take no records: %s", self.directory, error)
         self._changed()
 
@@ -74,11 +79,10 @@ class DiskSpace:
         """Whether a replica that moves here may append this much."""
         if self._leaves_margin(size_bytes):
             return True
-        self._awaited_bytes, now = size_bytes, asyncio.get_running_loop().time()
-        if now - self._warned_at >= LOOK_MAX_S:
-            self._warned_at = now
-            why = "has replicas that must catch up first" if self.catching_up else "is nearly full"
-            _log.warning("the log directory %s %s: replicas that move here wait for disk space", self.directory, why)
+        self._awaited_bytes = size_bytes
+        why = "has replicas that must catch up first" if self.catching_up else "is nearly full"
+        text = f"the log directory {self.directory} {why}: replicas that move here wait for disk space"
+        self._warnings.write(logging.WARNING, text, now=asyncio.get_running_loop().time(), key=self.directory)
         return False
 
     def room(self) -> DiskRoom:
@@ -111,7 +115,7 @@ class DiskSpace:
     def _look(self) -> None:
         loop = asyncio.get_running_loop()
         if not self._has_space():
-            self._timer = loop.call_later(self._pause_s, self._look)
+            self._timer = loop.call_later(LOOKS.delay_s(self._fillings), self._look)
             return
         self.refusal, self._freed_at = None, loop.time()
         _log.info("the log directory %s has space again", self.directory)

@@ -9,16 +9,16 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, PartitionState
 from raftkafka.model.ids import NO_NODE, NodeId
+from raftkafka.model.listing import some
 from raftkafka.model.slices import sliced
 
 _log = logging.getLogger("raftkafka.partition")
@@ -63,9 +63,7 @@ class PartitionEvents:
     async def _run(self) -> None:
         try:
             while self._steps:
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(COLLECT_S):
-                        await self._stopping.wait()
+                await runner.pause(COLLECT_S, wake=self._stopping)
                 for event, topics in (await in_slices(self._collect)).items():
                     _tell(event, topics)
         finally:
@@ -113,17 +111,12 @@ def _tell(event: _Event, topics: dict[str, set[int]]) -> None:
     level, text = event
     if len(topics) > TOPICS_MAX:
         count = sum(map(len, topics.values()))
-        _log.log(level, "%d partitions of %s: %s", count, _listed(sorted(topics)), text)
+        _log.log(level, "%d partitions of %s: %s", count, some(sorted(topics), NAMES_MAX), text)
         return
     for topic, indexes in sorted(topics.items()):
         if len(indexes) <= (1 if event in (_CREATED, _DELETED) else PARTITIONS_MAX):
             for index in sorted(indexes):
                 _log.log(level, "%s-%d: %s", topic, index, text, extra={"topic": topic, "partition": index})
         else:
-            shown = _listed([str(each) for each in sorted(indexes)])
+            shown = some(sorted(indexes), NAMES_MAX)
             _log.log(level, "%s, partitions %s: %s", topic, shown, text, extra={"topic": topic})
-
-
-def _listed(names: list[str]) -> str:
-    more = f" and {len(names) - NAMES_MAX} more" if len(names) > NAMES_MAX else ""
-    return ", ".join(names[:NAMES_MAX]) + more

@@ -119,8 +119,9 @@ class Answers:
                     count = log.append_as_follower(piece, now_ms=now_ms).bytes
                 except ApiError as error:
                     # The records do not continue this log: fetch again from the log end.
-                    _log.warning("%s: the leader's response does not continue the log: %s", partition, error)
-                    followed.back_off(partition, error.code)
+                    cause = f"the leader's response does not continue the log: {error}"
+                    _log.warning("%s: %s", partition, cause)
+                    followed.back_off(partition, error.code, cause=cause)
                     return appended
                 appended += count
                 if followed.throttle is not None:
@@ -131,7 +132,7 @@ class Answers:
                 # A full fetch is served in request order, so move served partitions to the end.
                 followed.partitions[partition.topic_partition] = followed.partitions.pop(partition.topic_partition)
         if followed.refusals:
-            followed.refusals.pop(partition.topic_partition, None)
+            followed.end_refusals(partition.topic_partition)
         partition.set_follower_watermark(response.high_watermark)
         if response.log_start_offset > log.appender.log_start_offset:
             log.cleanup.advance_log_start(response.log_start_offset)
@@ -170,7 +171,8 @@ class Answers:
         if response.error_code in _OUT_OF_RANGE:
             self._start_again(partition, response)
         elif response.error_code is not ErrorCode.NONE:
-            self._followed.back_off(partition, response.error_code)
+            cause = f"the leader refuses the fetch with {response.error_code.name}"
+            self._followed.back_off(partition, response.error_code, cause=cause)
         elif response.diverging_epoch is not None and len(partition.log.epochs):
             # A log without epochs has been truncated since the request, and has nothing left to compare.
             self._truncate(partition, response.diverging_epoch)
@@ -201,7 +203,7 @@ class Answers:
         else:
             log.truncation.truncate_to(cut)
         partition.truncated()
-        self._followed.refusals.pop(partition.topic_partition, None)
+        self._followed.end_refusals(partition.topic_partition)
 
     def _start_again(self, partition: Partition, response: FetchPartitionResponse) -> None:
         log = partition.log
@@ -211,13 +213,14 @@ class Answers:
             leader_log_start_offset=response.log_start_offset,
         )
         if start is None:
-            self._followed.back_off(partition, ErrorCode.OFFSET_OUT_OF_RANGE)
+            cause = f"the leader refuses to continue this log at offset {log.appender.log_end_offset}"
+            self._followed.back_off(partition, ErrorCode.OFFSET_OUT_OF_RANGE, cause=cause)
             return
         if start > log.appender.log_end_offset and log.cleanup.discard_oldest(
             now_ms=self._now_ms(), most=SEGMENTS_AT_ONCE
         ):
             partition.truncated()
-            self._followed.refusals.pop(partition.topic_partition, None)
+            self._followed.end_refusals(partition.topic_partition)
             self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon
             return
         if response.error_code is ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE:
@@ -242,7 +245,7 @@ class Answers:
             offset = Offset(producers.end)
         partition.log.truncation.truncate_fully_and_start_at(offset, producers)
         partition.truncated()
-        self._followed.refusals.pop(partition.topic_partition, None)
+        self._followed.end_refusals(partition.topic_partition)
         _log.info("%s: the object store has the records below offset %d, copying from there", partition, offset)
 
 

@@ -9,11 +9,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from math import ceil
 
 from raftkafka.broker.fetch.throttle import ReplicaThrottle
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
+from raftkafka.broker.jobs.problems import STALL_S
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.broker.partitions.disk_space import Health
@@ -64,6 +65,7 @@ class LeaderFetcher:
         self._answers = Answers(self._followed, writer_of=writer_of, now_ms=now_ms)
         timeout_s = settings.fetch_wait_max_ms / 1000 + settings.lag_time_max_ms / 2000
         self._link = LeaderLink(peers=peers, leader_id=leader_id, timeout_s=timeout_s, on_stuck=self._start_over)
+        self._may_wait_long = timeout_s >= STALL_S
         self._added = asyncio.Event()
         """Set if a partition was added since the last look at the partitions began."""
         self._task: asyncio.Task[None] | None = None
@@ -109,7 +111,7 @@ class LeaderFetcher:
         self._followed.remove(key)
 
     def stop(self) -> None:
-        self._followed.partitions.clear()
+        self._followed.clear()
         self._answers.stop()
         self._cancel()
 
@@ -136,28 +138,29 @@ class LeaderFetcher:
 
     async def _run(self) -> None:
         followed, backoff_s = self._followed, self._settings.fetch_backoff_ms / 1000
+        ask = self._ask_idly if self._may_wait_long else self._link.ask
         has_looked = False
         while True:
             if not has_looked:
                 await in_reserved_slices(self._look)
             has_looked = False
             if not followed.session.rows:
+                runner.succeeded()
                 if not followed.has_more:
-                    await self._sleep(followed.until_due(backoff_s))
-            elif not (answers := await self._link.ask(self._question())):
+                    await runner.pause(followed.until_due(backoff_s), wake=self._added)
+            elif answers := await ask(self._question()):
+                runner.succeeded()
+                has_looked = await in_reserved_slices(self._take, answers)
+                if not has_looked:
+                    await self._synced()
+            else:
                 followed.session.lost()
-                await self._sleep(backoff_s)
-            elif not (has_looked := await in_reserved_slices(self._take, answers)):
-                await self._synced()
+                await runner.pause(backoff_s, wake=self._added)
             answers = []  # they hold views of the connection's buffer
 
-    async def _sleep(self, seconds: float) -> None:
-        """Sleep, but wake up if a partition is added."""
-        try:
-            async with asyncio.timeout(seconds):
-                await self._added.wait()
-        except TimeoutError:
-            return
+    def _ask_idly(self, question: Fetch) -> Awaitable[list[FetchResponse]]:
+        """For settings under which a fetch may rightly wait for records longer than a job may be busy."""
+        return runner.idle(self._link.ask(question))
 
     def _look(self) -> None:
         self._added.clear()

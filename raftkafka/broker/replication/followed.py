@@ -16,9 +16,13 @@ from dataclasses import replace
 from typing import Final
 
 from raftkafka.broker.fetch.throttle import ReplicaThrottle
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.disk_space import LOOK_S
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.replication.leader_connection import FETCH_GRACE_S
 from raftkafka.model.api.fetch import FetchPartition
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NodeId, Offset, TopicIdPartition
 from raftkafka.model.settings.values import ReplicaSettings
@@ -33,6 +37,10 @@ ROWS_MAX: Final = 500
 """Maximum partitions listed in one request of a session: a few milliseconds of work on each side."""
 
 NEW_LEADER_PAUSE_S: Final = 0.02
+NEW_LEADER_PAUSES: Final = Backoff(first_s=NEW_LEADER_PAUSE_S, max_s=1024 * NEW_LEADER_PAUSE_S)
+
+USUAL_REFUSALS: Final = 6
+"""Every failover causes a few refusals in thousands of partitions. So many in a row stay out of the table of problems."""
 
 THROTTLED_PAUSE_MAX_S: Final = 1.0
 """Then the throttle is asked again, because its rate may have been raised."""
@@ -69,6 +77,8 @@ class Followed:
         """Partitions to examine for the next requests, oldest first."""
         self.refusals: dict[TopicIdPartition, int] = {}
         """Consecutive errors per partition."""
+        self._problem_keys: dict[TopicIdPartition, ProblemKey] = {}
+        """The refused partitions that have an entry in the node's table of problems."""
         self.pausing = Pauses()
         self._rounds: Rounds[TopicIdPartition] = Rounds(now=0.0, longest_s=settings.lag_time_max_ms / 4000)
         self.rows: list[FetchPartition] = []
@@ -87,8 +97,23 @@ class Followed:
 
     def _start_afresh(self, key: TopicIdPartition) -> None:
         self.pausing.end(key)
-        self.refusals.pop(key, None)
+        self.end_refusals(key)
         self.touched[key] = None
+
+    def clear(self) -> None:
+        """Stop following all partitions."""
+        self.partitions.clear()
+        for key in list(self._problem_keys):
+            self._end_problem(key)
+
+    def end_refusals(self, key: TopicIdPartition) -> None:
+        """The partition has made progress, or starts afresh."""
+        self.refusals.pop(key, None)
+        self._end_problem(key)
+
+    def _end_problem(self, key: TopicIdPartition) -> None:
+        if key in self._problem_keys:
+            node_problems().solve(self._problem_keys.pop(key))
 
     def follows(self, partition: Partition) -> bool:
         """False if the partition was removed, or has moved to another leader, since the request."""
@@ -131,6 +156,8 @@ class Followed:
         """List the partition in the next request if it has changed. Returns True if it has unsynced records."""
         session, partition = self.session, self.partitions.get(key)
         if partition is None or partition.appender.offline is not None or key in self.pausing:
+            if key not in self.pausing:
+                self._end_problem(key)  # The cluster's health reports an offline replica.
             session.forget(key)
             return False
         if partition.waits_for_disk:
@@ -195,11 +222,15 @@ class Followed:
     def await_space(self, partition: Partition) -> None:
         """Leave a partition whose disk is full or hangs out of the fetches, until it is time to look at it again."""
         key, pause_s = partition.topic_partition, max(LOOK_S, len(self.partitions) / ROWS_MAX)
+        self._end_problem(key)  # The cluster's health reports the disk.
         self.session.forget(key)
         self.pausing.begin(key, until=asyncio.get_running_loop().time() + pause_s)
 
-    def back_off(self, partition: Partition, code: ErrorCode) -> None:
-        """Leave the partition out of the fetches for a while."""
+    def back_off(self, partition: Partition, code: ErrorCode, *, cause: str | None = None) -> None:
+        """Leave the partition out of the fetches for a while.
+
+        `cause` says what is wrong with the leader's response. It is None if the replica waits for work of its own node.
+        """
         _log.debug("%s: fetch answered %s", partition, code.name)
         key = partition.topic_partition
         # List the partition again after the pause; otherwise the leader would assume that the rejected request still
@@ -208,12 +239,17 @@ class Followed:
         if code in (ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.CORRUPT_MESSAGE):
             partition.space.catching_up.discard(key)  # one damaged log must not hold up the moves to this disk
         refusals = self.refusals[key] = self.refusals.get(key, 0) + 1
+        if cause is None:
+            self._end_problem(key)
+        elif refusals > USUAL_REFUSALS:
+            self._problem_keys[key] = ProblemKey(TaskKind.FETCHER, str(partition))
+            node_problems().note(self._problem_keys[key], cause, grace_s=FETCH_GRACE_S)
         pause_s = self._settings.fetch_backoff_ms / 1000
         if code in (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_LEADER_EPOCH, ErrorCode.UNKNOWN_TOPIC_ID):
             # A new leader learns of its partition within one Raft round, so retry soon: writes wait for this. Then back
             # off: frequent retries slow down a leader that is opening many logs.
             pause_s = max(pause_s, len(self.refusals) / RETRIES_PER_S)
-            pause_s = min(pause_s, NEW_LEADER_PAUSE_S * 2 ** min(refusals - 1, 10))
+            pause_s = min(pause_s, NEW_LEADER_PAUSES.delay_s(refusals))
         elif code is ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE:
             # Up to three downloads follow each other, and each begins with a retry.
             pause_s = min(max(pause_s, len(self.refusals) / RETRIES_PER_S), NEW_LEADER_PAUSE_S * (1 + refusals // 16))

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from functools import partial
 from itertools import islice
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.partitions.partition import Partition
@@ -29,6 +30,18 @@ _log = logging.getLogger("raftkafka.isr")
 RETRY_S = 0.1
 PARTITIONS_MAX = 1_000
 """Partitions in one AlterPartition request."""
+REFUSED_GRACE_S = 30.0
+"""Refusals are normal while a node restarts. They are a problem once a partition has had nothing else for this long."""
+REFUSAL_LASTS_S = 20.0
+"""A leader that has not repeated a refused proposal within this time no longer wants the change."""
+
+
+@dataclass(slots=True, kw_only=True)
+class _Refusals:
+    """When the controller refused the first and the last of a partition's proposals in a row."""
+
+    first_at: float
+    last_at: float
 
 
 class IsrProposer:
@@ -53,6 +66,7 @@ class IsrProposer:
         self._candidates: dict[Partition, None] = {}
         self._proposals: list[tuple[Partition, AlterPartitionItem]] = []
         """Those that leaders count already. They outlast a failure of the task, because only the controller ends them."""
+        self._refusals: dict[Partition, _Refusals] = {}
         self._task = background.Single(TaskKind.ISR_PROPOSALS, self._run)
 
     def consider(self, partition: Partition) -> None:
@@ -74,6 +88,10 @@ class IsrProposer:
         """Look for followers that have fallen behind; called every half `replica.lag.time.max.ms`. May pause."""
         for partition in sliced(partitions):
             self.consider(partition)
+        now = asyncio.get_running_loop().time()
+        for partition, refusals in sliced(list(self._refusals.items())):
+            if partition.leader is None or now - refusals.last_at > REFUSAL_LASTS_S:
+                self._end_refusals(partition)
 
     async def stop(self) -> None:
         await self._task.stop()
@@ -87,6 +105,7 @@ class IsrProposer:
                 await in_slices(self._propose, chosen)
             await self._ask([each for each in self._proposals if _still_open(*each)])
             self._proposals = []
+            runner.succeeded()
 
     def _propose(self, chosen: list[Partition]) -> None:
         now = asyncio.get_running_loop().time
@@ -110,7 +129,6 @@ class IsrProposer:
 
     async def _ask(self, proposals: list[tuple[Partition, AlterPartitionItem]]) -> None:
         """Repeat until the controller has decided each one; the compare-and-set key makes repetition harmless."""
-        said = ""
         while proposals:
             request = AlterPartition(
                 broker_id=self._node_id,
@@ -120,16 +138,16 @@ class IsrProposer:
             try:
                 answer = await self._channel.ask(request, timeout_s=self._timeout_s)
             except ApiError as error:
-                if str(error) != said:
-                    said = str(error)
-                    _log.info("ISR proposals are delayed: %s", said)
+                runner.failed(runner.cause_of(error))
                 answer = None
             if isinstance(answer, AlterPartitionResponse) and answer.error_code is ErrorCode.NONE:
                 if await in_slices(self._decided, proposals, answer):
                     # Without a delay, each fetch would repeat the proposal as fast as the controller responds.
-                    await sleep(RETRY_S)
+                    await runner.pause(RETRY_S)
                 return
-            await sleep(RETRY_S)
+            if isinstance(answer, AlterPartitionResponse):
+                runner.failed(f"the controller refuses this broker's proposals with {answer.error_code.name}")
+            await runner.pause(RETRY_S)
             proposals = [(partition, item) for partition, item in proposals if _still_open(partition, item)]
 
     def _decided(self, proposals: list[tuple[Partition, AlterPartitionItem]], answer: AlterPartitionResponse) -> bool:
@@ -138,18 +156,41 @@ class IsrProposer:
         for (partition, item), result in sliced(zip(proposals, answer.partitions, strict=True)):
             leader = partition.leader
             if leader is None or not _still_open(partition, item):
+                self._end_refusals(partition)
                 continue
             if result.error_code in (ErrorCode.NONE, ErrorCode.NEW_LEADER_ELECTED):
+                self._end_refusals(partition)
                 if result.partition_epoch == item.partition_epoch:
                     leader.on_elr_kept()
                 continue
             _log.debug("%s: the controller refused the ISR with %s", partition, result.error_code.name)
+            self._note_refusal(partition, result.error_code)
             # If the partition has changed meanwhile, the new image arrives through Raft and ends the proposal.
             partition.isr_refused(result.partition_epoch)
             refused = True
             if leader.must_confirm_isr:
                 self.consider(partition)  # no fetch may come to repeat it
         return refused
+
+    def _note_refusal(self, partition: Partition, code: ErrorCode) -> None:
+        """A restart causes refusals in thousands of partitions, so only lasting ones enter the table of problems."""
+        now = asyncio.get_running_loop().time()
+        refusals = self._refusals.get(partition)
+        if refusals is None or now - refusals.last_at > REFUSAL_LASTS_S:
+            self._refusals[partition] = _Refusals(first_at=now, last_at=now)
+            return
+        refusals.last_at = now
+        if now - refusals.first_at >= REFUSED_GRACE_S:
+            cause = f"the controller keeps refusing the new ISR with {code.name}"
+            node_problems().note(_problem_key(partition), cause, lasts_s=REFUSAL_LASTS_S)
+
+    def _end_refusals(self, partition: Partition) -> None:
+        if self._refusals.pop(partition, None) is not None:
+            node_problems().solve(_problem_key(partition))
+
+
+def _problem_key(partition: Partition) -> ProblemKey:
+    return ProblemKey(TaskKind.ISR_PROPOSALS, str(partition))
 
 
 def _still_open(partition: Partition, item: AlterPartitionItem) -> bool:

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final
 
+from raftkafka.broker.jobs import runner
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
@@ -30,6 +31,9 @@ CONNECTIONS: Final = 8
 """A fetch that cannot be interrupted is followed by one on another connection: responses arrive in order, and the
 previous request may wait at the leader for `replica.fetch.wait.max.ms`.
 """
+
+FETCH_GRACE_S: Final = 30.0
+"""Failing fetches are a problem after this long. A leader that is down has lost its leaderships by then."""
 
 _ASK_WHOLE: Final = frozenset({ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH})
 
@@ -61,7 +65,10 @@ class LeaderLink:
         )
 
     async def ask(self, question: Fetch) -> list[FetchResponse]:
-        """Send a fetch and return its response, and that of the call-back if there was one. Empty on failure."""
+        """Send a fetch and return its response, and that of the call-back if there was one. Empty on failure.
+
+        A failure is noted as the problem of the current job.
+        """
         self._in_flight = question
         try:
             answers: list[Any] = [
@@ -71,6 +78,7 @@ class LeaderLink:
                 answers.append(await self._call_back)
         except (PeerUnavailableError, ApiError) as error:
             _log.debug("fetch from node %d: %s", self._leader_id, error)
+            runner.failed(f"the leader does not answer: {runner.cause_of(error)}", grace_s=FETCH_GRACE_S)
             return []
         finally:
             self._in_flight = None
@@ -81,6 +89,7 @@ class LeaderLink:
                 # A restarted node has a stale epoch until its registration is complete.
                 level = logging.DEBUG if answer.error_code is ErrorCode.STALE_BROKER_EPOCH else logging.INFO
                 _log.log(level, "node %d refuses our fetch: %s", self._leader_id, answer.error_code.name)
+                runner.failed(f"the leader refuses the fetch with {answer.error_code.name}", grace_s=FETCH_GRACE_S)
                 return []
         return answers
 

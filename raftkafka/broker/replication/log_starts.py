@@ -6,21 +6,18 @@ reports, so no later leader serves the deleted records again.
 
 from __future__ import annotations
 
-import logging
-from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import StorageError
 from raftkafka.model.ids import Offset
+from raftkafka.model.listing import counted
 from raftkafka.model.slices import sliced
-
-_log = logging.getLogger("raftkafka.fetcher")
 
 RETRY_S: Final = 1.0
 
@@ -34,7 +31,6 @@ class LogStarts:
         self._save = save
         self._on_saved = on_saved
         self._unsaved: dict[Partition, Offset] = {}
-        self._failing: set[DiskSpace] = set()
         self._task = background.Single(TaskKind.LOG_STARTS, self._run)
 
     def durable(self, partition: Partition) -> Offset:
@@ -53,9 +49,22 @@ class LogStarts:
     async def _run(self) -> None:
         while self._unsaved:
             unsaved = await in_slices(self._by_directory)
+            causes = []
             # A full directory must not keep the replicas of the others out of their ISRs.
-            if not any([await self._try_to_save(*each) for each in unsaved.items()]):
-                await sleep(RETRY_S)
+            for starts in unsaved.values():
+                try:
+                    await self._save(starts)
+                except StorageError as error:
+                    causes.append(f"the log starts of {counted(len(starts), 'replica')} cannot be saved: {error}")
+                else:
+                    await in_slices(self._note_saved, starts)
+                    runner.progressed()
+            if causes:
+                runner.failed(*causes)
+            else:
+                runner.succeeded()
+            if len(causes) == len(unsaved):
+                await runner.pause(RETRY_S)
 
     def _by_directory(self) -> dict[DiskSpace, dict[Partition, Offset]]:
         found: dict[DiskSpace, dict[Partition, Offset]] = {}
@@ -65,18 +74,6 @@ class LogStarts:
             else:
                 del self._unsaved[partition]
         return found
-
-    async def _try_to_save(self, directory: DiskSpace, starts: dict[Partition, Offset]) -> bool:
-        try:
-            await self._save(starts)
-        except StorageError as error:
-            if directory not in self._failing:
-                self._failing.add(directory)
-                _log.warning("the log starts of %d replicas cannot be saved yet: %s", len(starts), error)
-            return False
-        self._failing.discard(directory)
-        await in_slices(self._note_saved, starts)
-        return True
 
     def _note_saved(self, starts: dict[Partition, Offset]) -> None:
         for partition, start in sliced(starts.items()):

@@ -16,7 +16,8 @@ from itertools import chain
 from typing import Protocol
 
 from raftkafka.broker.configs.live_settings import LiveSettings
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
@@ -26,6 +27,7 @@ from raftkafka.broker.turns import in_reserved_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, PartitionState, Topic
 from raftkafka.model.api.broker_lifecycle import OfflineReplica
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import CorruptionError, DiskFullError, ErrorCode, InvariantViolationError, StorageError
 from raftkafka.model.escaping import shell_command
 from raftkafka.model.ids import NO_NODE, NodeId, TopicId, TopicIdPartition
@@ -45,6 +47,7 @@ OFFLINE_MAX = 1_000
 RETRY_MIN_S = 0.5
 RETRY_MAX_S = 30.0
 """The longest delay between attempts to open a log, for example on a full disk. The delay doubles with each attempt."""
+RETRIES = Backoff(first_s=RETRY_MIN_S, max_s=RETRY_MAX_S)
 
 
 class OpensPartitions(Protocol):
@@ -105,6 +108,8 @@ class Reconciler:
         """Replicas without a log, which may be created only once the image is current."""
         self.failed: dict[TopicIdPartition, CorruptionError | StorageError] = {}
         """Partitions that cannot be opened, and why; they are tried again at the next change, and after a pause."""
+        self._problem_keys: dict[TopicIdPartition, ProblemKey] = {}
+        """Their entries in the node's table of problems. The image no longer has the name of a deleted topic."""
         store.subscribe(self._on_change)
 
     def start(self) -> None:
@@ -226,6 +231,7 @@ class Reconciler:
                 groups.setdefault((self._rank(key), key.topic_id), []).append(key)
             for key in sliced(chain.from_iterable(sorted(groups[each]) for each in sorted(groups))):
                 self._update_one(key)
+            runner.progressed()
 
     def _rank(self, key: TopicIdPartition) -> int:
         """Deletions come first, because a recreated topic needs the directory of the old one."""
@@ -324,22 +330,24 @@ class Reconciler:
 
     async def _run(self) -> None:
         loop = asyncio.get_running_loop()
-        pause_s = RETRY_MIN_S
+        retries = 0
         retry_at: float | None = None
         has_strays_left = False
         while True:
             if not self.failed and not has_strays_left:
-                pause_s, retry_at = RETRY_MIN_S, None
+                retries = 0
+                retry_at = None
             elif retry_at is None:
-                retry_at = loop.time() + pause_s
+                retry_at = loop.time() + RETRIES.delay_s(retries + 1)
             try:
                 async with asyncio.timeout_at(retry_at):
-                    await self._work.wait()
+                    await runner.idle(self._work.wait())
             except TimeoutError:
                 # Retry periodically: no event signals that a full disk has space again.
                 self._dirty.update(dict.fromkeys(self.failed))
                 self._strays_wanted = self._may_lead
-                pause_s, retry_at = min(2 * pause_s, RETRY_MAX_S), None
+                retries += 1
+                retry_at = None
             self._work.clear()
             while self._dirty:
                 # Logs that are opened at the same time share the device's commits, which take most of the time.
@@ -371,6 +379,7 @@ class Reconciler:
         image = self._store.image
         state = image.partition(key)
         partition = self._replicas.get(key)
+        name = _name_of(key, image, partition)
         try:
             if state is None or self._node_id not in state.replicas:
                 if partition is not None and (state is None or self._may_lead):
@@ -384,14 +393,12 @@ class Reconciler:
                     partition = None
                 if partition is None and (self._logs.holds(key) or self._may_create(state)):
                     self._replicas.add(await self._logs.open(key, image.topics[key.topic_id]))
-            self.failed.pop(key, None)
+            self._end_failure(key)
         except (CorruptionError, StorageError) as error:
-            # A full disk is already logged once, and may affect thousands of partitions.
-            if str(self.failed.get(key)) != str(error) and not isinstance(error, DiskFullError):
-                _log.error("partition %s cannot be served: %s", key, error)
-            self.failed[key] = error
+            self._note_failure(key, name, error)
         except Exception as error:  # noqa: BLE001 - the other logs are not affected
-            self.failed[key] = StorageError(background.report(TaskKind.REPLICA_LOG, error, of=key))
+            self.failed[key] = StorageError(background.report(TaskKind.REPLICA_LOG, error, of=name))
+        runner.progressed()
         # The image may have changed during the disk work, so apply the latest role and configs. A log that must now be
         # deleted stays first in the queue, because the next topic of its name needs its directory.
         del self._dirty[key]
@@ -402,6 +409,18 @@ class Reconciler:
         if key not in self.failed and not waits and not self._reconcile_open(self._store.image, key):
             self._dirty[key] = None
             self._dirty.move_to_end(key, last=False)
+
+    def _note_failure(self, key: TopicIdPartition, name: str, error: CorruptionError | StorageError) -> None:
+        self.failed[key] = error
+        problem_key = self._problem_keys.setdefault(key, ProblemKey(TaskKind.REPLICA_LOG, name))
+        # A full disk has its own line in the log, and retention may free it soon.
+        grace_s = runner.GRACE_S if isinstance(error, DiskFullError) else 0.0
+        node_problems().note(problem_key, runner.cause_of(error), grace_s=grace_s)
+
+    def _end_failure(self, key: TopicIdPartition) -> None:
+        self.failed.pop(key, None)
+        if key in self._problem_keys:
+            node_problems().solve(self._problem_keys.pop(key))
 
     def _may_create(self, state: PartitionState) -> bool:
         """Whether this broker may create an empty log for a replica that has none.
@@ -435,6 +454,16 @@ class Reconciler:
         self._replicas.remove(partition.topic_partition)
         self._retire(partition)
         await self._logs.delete(partition)
+
+
+def _name_of(key: TopicIdPartition, image: Image, partition: Partition | None) -> str:
+    """The partition's name for the operator. Only an open replica still knows the name of a deleted topic."""
+    if partition is not None:
+        return str(partition)
+    topic = image.topics.get(key.topic_id)
+    if topic is None:
+        return str(key)
+    return f"{topic.name}-{key.partition}"
 
 
 def _settle_doubt(partition: Partition, state: PartitionState) -> None:

@@ -6,10 +6,10 @@ the fetcher pauses the partition and asks again. The leader then repeats where t
 
 from __future__ import annotations
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.logs.reporting import run_step
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.model.ids import Offset
 
@@ -35,7 +35,7 @@ class Truncations:
         while self._wanted:
             partition, offset = next(iter(self._wanted.items()))
             try:
-                await partition.log.truncation.prepare_truncation(offset, in_slices)
+                await partition.log.truncation.prepare_truncation(offset, run_step)
             except CorruptionError as error:
                 partition.take_offline(error)
             except StorageError as error:
@@ -43,3 +43,4 @@ class Truncations:
             except Exception as error:  # noqa: BLE001 - the log is unchanged, and the fetcher asks again
                 background.report(TaskKind.TRUNCATIONS, error, of=partition)
             del self._wanted[partition]
+            runner.progressed()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from raftkafka.broker.jobs.housekeeping import Duty, Housekeeping
+from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.cleaner import LogCleaner
 from raftkafka.broker.membership.file_watch import LOOK_INTERVAL_S
@@ -19,6 +20,7 @@ from raftkafka.node.parts.member import Member
 RECOVERY_CHECKPOINT_INTERVAL_S: Final = 60.0
 LOG_START_CHECKPOINT_INTERVAL_S: Final = 60.0
 RAFT_DISK_CHECK_INTERVAL_S: Final = 5.0
+PROBLEM_REVIEW_INTERVAL_S: Final = 5.0
 
 
 def build_housekeeping(given: Given, member: Member, services: Services, isr: IsrProposer) -> Housekeeping:
@@ -37,6 +39,10 @@ def build_housekeeping(given: Given, member: Member, services: Services, isr: Is
     async def compact() -> None:
         if services.is_current():
             await cleaner.clean_all()
+
+    async def review_problems() -> None:
+        """A stall reaches the log even if no client asks for the node's problems."""
+        node_problems().review()
 
     duties = [
         Duty(
@@ -78,6 +84,7 @@ def build_housekeeping(given: Given, member: Member, services: Services, isr: Is
             interval_s=settings.transactions.abort_interval_ms / 1000,
             work=services.transactions.sweep,
         ),
+        Duty(name=TaskKind.PROBLEM_REVIEW, interval_s=PROBLEM_REVIEW_INTERVAL_S, work=review_problems),
     ]
     if settings.log.flush_policy is FlushPolicy.INTERVAL:
         interval_s = settings.log.flush_interval_ms / 1000
