@@ -1,6 +1,6 @@
 """A snapshot of this broker for metrics. It is read at scrape time, so the hot path pays nothing.
 
-Layer 3. The reading has marks, so values of different partitions may be some milliseconds apart.
+Layer 3. The reading may pause, so values of different partitions may be some milliseconds apart.
 """
 
 from __future__ import annotations
@@ -9,6 +9,8 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.jobs.problems import node_problems
+from raftkafka.broker.jobs.summary import summarize
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.file_watch import FileWatch
 from raftkafka.broker.membership.registration import Registration
@@ -78,6 +80,7 @@ class StatisticsReader:
         self._backup_interval_ms = backup_interval_ms
         self._certificates = certificates
         self._files = files
+        self._problems = node_problems()
         self._leader_changes = 0
         self._cluster: tuple[Image, ClusterStatistics] | None = None
         consensus.on_leader_change(self._leader_changed)
@@ -104,6 +107,7 @@ class StatisticsReader:
             backup_s=(self._store.image.backup.saved.complete_ms / 1000, interval_ms / 1000) if interval_ms else None,
             certificates=self._certificates(),
             file_problems=() if self._files is None else self._files.own_problems(),
+            problems=summarize(self._problems, consensus.node_id, with_names=False),
             waiting_requests=sum(len(each.waiting_commits) for each in sliced(self._replicas)),
         )
 

@@ -14,6 +14,7 @@ from raftkafka.cli.output import as_json, line, say
 if TYPE_CHECKING:
     from raftkafka.client.admin.added_replicas import AddedReplicas
     from raftkafka.client.admin.admin import Admin
+    from raftkafka.model.api.problems import NodeProblem
     from raftkafka.model.risks import Assessment, Risk
 
 _POLL_S: Final = 1.0
@@ -46,6 +47,19 @@ def risk_document(risk: Risk) -> dict[str, object]:
         "action": risk.action.value,
         "remedy": risk.remedy,
         "command": risk.command,
+        "problem": risk.problem and _problem_document(risk.problem),
+    }
+
+
+def _problem_document(problem: NodeProblem) -> dict[str, object]:
+    return {
+        "node_id": problem.node_id,
+        "task": problem.task,
+        "symptom": problem.symptom,
+        "subjects": list(problem.subjects),
+        "count": problem.count,
+        "cause": problem.cause,
+        "age_ms": problem.age_ms,
     }
 
 

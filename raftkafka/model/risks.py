@@ -12,8 +12,10 @@ from typing import Final, Literal, NamedTuple
 
 from raftkafka.model.api.backup import DescribeBackupResponse
 from raftkafka.model.api.node_files import CheckNodeFilesResponse, FileProblem
+from raftkafka.model.api.problems import DescribeProblemsResponse, NodeProblem
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.frozen import frozen
+from raftkafka.model.listing import counted
 
 Severity = Literal["stopped", "at_risk", "warning"]
 """Something has stopped already, would stop with one more node, or only needs attention."""
@@ -46,6 +48,9 @@ class RiskKind(StrEnum):
     RENEWAL_REFUSED = "renewal_refused"
     STORE_FAILING = "store_failing"
     BACKUP_OLD = "backup_old"
+    WORK_STALLED = "work_stalled"
+    WORK_FAILING = "work_failing"
+    WORK_UNCHECKED = "work_unchecked"
 
     @property
     def severity(self) -> Severity:
@@ -69,6 +74,15 @@ class Action(StrEnum):
     CHECK_STORE = "check_store"
     CHECK_BACKUP = "check_backup"
     MEND_FILES = "mend_files"
+    CHECK_WORK = "check_work"
+    CHECK_DISK = "check_disk"
+    CHECK_REPLICAS = "check_replicas"
+    CHECK_TRANSACTIONS = "check_transactions"
+    CHECK_DEAD_LETTERS = "check_dead_letters"
+    CHECK_LINK = "check_link"
+    CHECK_RESTORE = "check_restore"
+    CHECK_REGISTRY = "check_registry"
+    REPORT_BUG = "report_bug"
 
 
 class StopVerdict(StrEnum):
@@ -126,6 +140,9 @@ _KINDS: Final = {
     RiskKind.RENEWAL_REFUSED: _Kind("warning", "A new file needs a restart of {all}: {detail}", lasting=True),
     RiskKind.STORE_FAILING: _Kind("warning", "The object store fails on {all}: {detail}", lasting=True),
     RiskKind.BACKUP_OLD: _Kind("warning", "The backup is behind: {detail}", lasting=True),
+    RiskKind.WORK_STALLED: _Kind("warning", "Background work stands still on {all}: {detail}", lasting=True),
+    RiskKind.WORK_FAILING: _Kind("warning", "Background work fails on {all}: {detail}", lasting=True),
+    RiskKind.WORK_UNCHECKED: _Kind("warning", "The background work of {all} was not checked: no response."),
 }
 
 REPLICATE_COMMAND: Final = "rk cluster replicate"
@@ -145,7 +162,22 @@ _REMEDIES: Final = {
     Action.CHECK_STORE: "Follow the runbook object-store.",
     Action.CHECK_BACKUP: "Run `rk backup status`, and follow the runbook backup-is-old.",
     Action.MEND_FILES: "Correct the file on {all}, or put the previous one back. See the runbook certificate-expiring.",
+    Action.CHECK_WORK: "Read the log of {all}, and follow the runbook background-work-stuck.",
+    Action.CHECK_DISK: "Check the disks of {all}, and follow the runbook disk-hangs or disk-filling.",
+    Action.CHECK_REPLICAS: "Ask `rk why partition TOPIC-N`, and follow the runbook under-replicated.",
+    Action.CHECK_TRANSACTIONS: "Run `rk transaction list`, and follow the runbook hanging-transaction.",
+    Action.CHECK_DEAD_LETTERS: "Follow the runbook dead-letters-blocked.",
+    Action.CHECK_LINK: "Run `rk link status`, and follow the runbook link-lagging.",
+    Action.CHECK_RESTORE: "Run `rk backup status`, and follow the runbook backup-and-restore.",
+    Action.CHECK_REGISTRY: "Check the topic of the schemas, and follow the runbook background-work-stuck.",
+    Action.REPORT_BUG: "Report the traceback in the log of {all}, and follow the runbook background-task-failing.",
 }
+
+_RESTART_REMEDY: Final = (
+    "Restart {all} when `rk cluster may-stop` allows it, or put the previous file back. "
+    "See the runbook certificate-expiring."
+)
+"""The remedy of `renewal_refused`, whose file is valid and needs no correction."""
 
 _NAMES_SHOWN: Final = 3
 
@@ -166,6 +198,8 @@ class Risk:
     topics: tuple[str, ...] = ()
     """The first names, among those that the caller may describe."""
     detail: str = ""
+    problem: NodeProblem | None = None
+    """The work of `work_stalled` and `work_failing`."""
 
     @property
     def lasting(self) -> bool:
@@ -180,7 +214,8 @@ class Risk:
 
     @property
     def remedy(self) -> str:
-        return _REMEDIES[self.action].format(all=_nodes(self.waits_for, "and"))
+        text = _RESTART_REMEDY if self.kind is RiskKind.RENEWAL_REFUSED else _REMEDIES[self.action]
+        return text.format(all=_nodes(self.waits_for, "and"))
 
     @property
     def command(self) -> str | None:
@@ -188,11 +223,11 @@ class Risk:
         return REPLICATE_COMMAND if self.action is Action.REPLICATE else None
 
     def _what(self) -> str:
-        count = _counted(self.partitions, "partition")
+        count = counted(self.partitions, "partition")
         names = self.topics[:_NAMES_SHOWN]
-        topics = ", ".join(names) or _counted(self.topic_count, "topic")
+        topics = ", ".join(names) or counted(self.topic_count, "topic")
         if names and (others := self.topic_count - len(names)):
-            topics += f" and {_counted(others, 'other topic')}"
+            topics += f" and {counted(others, 'other topic')}"
         users = "" if self.subject == "topics" else f", which {self.subject} need"
         return f"{'up to ' if len(self.nodes) > 1 and self.partitions > 1 else ''}{count} of {topics}{users}"
 
@@ -228,8 +263,8 @@ class Assessment:
 
     def with_files(self, files: CheckNodeFilesResponse | None) -> Assessment:
         """Add the nodes that could not start again from their files. None means that no node was checked."""
-        down = {node for each in self.risks if each.kind is RiskKind.NODE_DOWN for node in each.waits_for}
-        mute = {node for each in self.risks if each.kind is RiskKind.DISKS_UNCHECKED for node in each.waits_for}
+        down = self._nodes_with(RiskKind.NODE_DOWN)
+        mute = self._nodes_with(RiskKind.DISKS_UNCHECKED)
         silent = (self.by_node.keys() if files is None else set(files.silent)) - down
         found = [_file_risk(each) for each in (files.problems if files else ()) if each.node_id not in down]
         by_node = {
@@ -239,6 +274,40 @@ class Assessment:
             for node, risks in self.by_node.items()
         }
         return Assessment(risks=_by_urgency(*self.risks, *found, *_unchecked(silent - mute)), by_node=by_node)
+
+    def with_problems(self, described: DescribeProblemsResponse | None) -> Assessment:
+        """Add the background work that fails or stands still. None means that no node was checked.
+
+        No verdict changes. A restart loses none of this work, and may be its remedy. Call this after `with_store` and
+        `with_files`, so that nothing is said twice.
+        """
+        if described is None:
+            problems: Sequence[NodeProblem] = ()
+            silent = set(self.by_node)
+        else:
+            problems = sorted(described.problems, key=lambda each: -each.age_ms)
+            silent = set(described.silent)
+        found = [_problem_risk(each) for each in problems if not self._already_tells(each)]
+
+        silent -= self._nodes_with(RiskKind.NODE_DOWN, RiskKind.DISKS_UNCHECKED, RiskKind.FILES_UNCHECKED)
+        if silent:
+            found.append(
+                Risk(kind=RiskKind.WORK_UNCHECKED, action=Action.CHECK_NETWORK, waits_for=tuple(sorted(silent)))
+            )
+        return Assessment(risks=_by_urgency(*self.risks, *found), by_node=self.by_node)
+
+    def _already_tells(self, problem: NodeProblem) -> bool:
+        """The errors of the object store and of the backup have risks of their own. Their stalls have none."""
+        if problem.symptom != "error":
+            return False
+        if problem.action == Action.CHECK_STORE:
+            return problem.node_id in self._nodes_with(RiskKind.STORE_FAILING)
+        if problem.action == Action.CHECK_BACKUP:
+            return any(each.kind is RiskKind.BACKUP_OLD for each in self.risks)
+        return False
+
+    def _nodes_with(self, *kinds: RiskKind) -> set[int]:
+        return {node for each in self.risks if each.kind in kinds for node in each.waits_for}
 
     def if_stops(self, node_id: int) -> tuple[Risk, ...]:
         return self.by_node.get(node_id, ())
@@ -255,6 +324,33 @@ def _file_risk(problem: FileProblem) -> Risk:
     node = (problem.node_id,)
     nodes = node if problem.prevents_restart else ()
     return Risk(kind=kind, action=Action.MEND_FILES, nodes=nodes, waits_for=node, detail=problem.text)
+
+
+def _problem_risk(problem: NodeProblem) -> Risk:
+    try:
+        action = Action(problem.action)
+    except ValueError:  # The node runs a later release.
+        action = Action.CHECK_WORK
+    return Risk(
+        kind=RiskKind.WORK_STALLED if problem.symptom == "stall" else RiskKind.WORK_FAILING,
+        action=action,
+        waits_for=(problem.node_id,),
+        detail=f"{_work_text(problem)}, for {age_text(problem.age_ms)}: {problem.cause}",
+        problem=problem,
+    )
+
+
+def _work_text(problem: NodeProblem) -> str:
+    """The task and its subjects, as in "retention (a-0, a-1, a-2 and 7 more)"."""
+    names = ", ".join(problem.subjects)
+    others = problem.count - len(problem.subjects)
+    if names and others > 0:
+        return f"{problem.task} ({names} and {others} more)"
+    if names:
+        return f"{problem.task} ({names})"
+    if problem.count > 1:
+        return f"{problem.task} ({counted(problem.count, 'problem')})"
+    return problem.task
 
 
 def _unchecked(nodes: AbstractSet[int]) -> list[Risk]:
@@ -277,10 +373,6 @@ def age_text(age_ms: int) -> str:
         if age_ms >= 2 * size_ms:
             return f"{age_ms // size_ms} {unit}"
     return f"{age_ms / 1000:.1f} s"
-
-
-def _counted(count: int, noun: str) -> str:
-    return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
 def _nodes(ids: Sequence[int], word: Literal["and", "or"]) -> str:

@@ -10,6 +10,7 @@ from typing import Final, Protocol
 
 from raftkafka.model.api.links import DescribedLink
 from raftkafka.model.api.node_files import FileProblem
+from raftkafka.model.api.problems import NodeProblem
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.risks import Risk
@@ -365,6 +366,8 @@ class BrokerStatistics:
     certificates: tuple[tuple[str, float], ...] = ()
     """Each listener and the expiry time of its certificate chain, in seconds since the epoch."""
     file_problems: tuple[FileProblem, ...] = ()
+    problems: tuple[NodeProblem, ...] = ()
+    """The background work that fails or stands still, without names."""
 
 
 ReadStatistics = Callable[[], BrokerStatistics]

@@ -91,7 +91,7 @@ class Trial:
                     mend=self._add_replicas,
                 ),
                 Cause(
-                    alerts=("RaftKafkaBackgroundTaskFailing",),
+                    alerts=("RaftKafkaBackgroundTaskFailing", "RaftKafkaBackgroundWorkStuck"),
                     text="a periodic task of node 2 raises an exception",
                     strike=lambda: self._fault(2, "bug", on=True),
                     mend=lambda: self._fault(2, "bug", on=False),

@@ -117,6 +117,7 @@ async def brokers(site):
     await site.vary("AlterUpkeep", action=UpkeepAction.DRAIN, node_ids=[9], throttled_rate=1 << 20)
     await site.read("DescribeUpkeep")
     await site.read("CheckNodeFiles")
+    await site.read("DescribeProblems")
     await site.ask("AlterUpkeep", action=UpkeepAction.CANCEL, node_ids=[1, 9])
     await site.vary("UnregisterBroker", broker_id=9)
 

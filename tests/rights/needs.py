@@ -6,6 +6,7 @@ CLUSTER_ONLY = {
     "DescribeQuorum": "DESCRIBE",
     "DescribeCompiledCode": "DESCRIBE",
     "CheckNodeFiles": "DESCRIBE",
+    "DescribeProblems": "DESCRIBE",
     "DescribeReplicas": "DESCRIBE",
     "DescribeAcls": "DESCRIBE",
     "UpdateFeatures": "ALTER",

@@ -16,6 +16,7 @@ from raftkafka.model.api.compiled_code import DescribeCompiledCode
 from raftkafka.model.api.delegation_tokens import DescribeDelegationToken
 from raftkafka.model.api.features import FeatureUpdate, UpdateFeatures
 from raftkafka.model.api.node_files import CheckNodeFiles
+from raftkafka.model.api.problems import DescribeProblems
 from raftkafka.model.api.quotas import (
     AlterClientQuotas,
     DescribeClientQuotas,
@@ -85,6 +86,7 @@ ROWS = [
     *ask(DescribeQuorum, lambda s: DescribeQuorum(), **EVERY_CLIENT),
     *ask(DescribeReplicas, lambda s: DescribeReplicas(wait_ms=1_000), **EVERY_CLIENT),
     *ask(CheckNodeFiles, lambda s: CheckNodeFiles(), **EVERY_CLIENT),
+    *ask(DescribeProblems, lambda s: DescribeProblems(), **EVERY_CLIENT),
     *ask(DescribeCompiledCode, lambda s: DescribeCompiledCode(), **EVERY_CLIENT),
     *ask(UpdateFeatures, _same_level, **EVERY_CLIENT),
     *in_protocols(SaslHandshake, _handshakes),

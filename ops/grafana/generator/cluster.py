@@ -117,6 +117,24 @@ _HEALTH: Final = Row(
             description="Each failure is an unexpected exception. Look for its traceback in the node's log.",
             runbook="background-task-failing",
         ),
+        Panel(
+            title="Background work that fails or stands still",
+            unit="short",
+            queries={
+                "{{task}}: {{symptom}}": 'sum by (task, symptom) (raftkafka_background_problems{cluster="$cluster"})'
+            },
+            description="`rk cluster status` names the node, the cause and the remedy of each problem.",
+            runbook="background-work-stuck",
+            no_data="no problems",
+        ),
+        Panel(
+            title="Age of the oldest problem",
+            unit="s",
+            queries={"{{task}}": 'max by (task) (raftkafka_background_problem_age_seconds{cluster="$cluster"})'},
+            description="The node retries failed work. If an age keeps growing, remove the cause.",
+            runbook="background-work-stuck",
+            no_data="no problems",
+        ),
     ),
 )
 _TRAFFIC: Final = Row(

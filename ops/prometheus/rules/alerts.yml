@@ -35,6 +35,16 @@ groups:
           description: "An unexpected exception has stopped one {{ $labels.unit }}. The node's log has the traceback."
           runbook_url: ops/runbooks/background-task-failing.md
 
+      - alert: RaftKafkaBackgroundWorkStuck
+        expr: max by (cluster, instance, task) (raftkafka_background_problems) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the task '{{ $labels.task }}' does not get its work done on {{ $labels.instance }}"
+          description: "The task keeps failing or makes no progress. rk cluster status names its subjects, the cause and the remedy."
+          runbook_url: ops/runbooks/background-work-stuck.md
+
       - alert: RaftKafkaVoterWithoutVote
         expr: min by (cluster, voter) (raftkafka_raft_voter_has_vote) == 0
         for: 5m

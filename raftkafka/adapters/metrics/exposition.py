@@ -16,6 +16,7 @@ from raftkafka.adapters.metrics import table
 from raftkafka.adapters.metrics.histogram import Histogram
 from raftkafka.adapters.metrics.table import Metric
 from raftkafka.model.api.links import DescribedLink, LinkState, MirrorState
+from raftkafka.model.api.problems import NodeProblem
 from raftkafka.model.risks import RiskKind
 from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import (
@@ -42,6 +43,15 @@ Sample = tuple[tuple[str, ...], float]
 
 _OUTCOMES: Final = ("accepted", "rejected", "released", "timed_out", "abandoned", "exhausted")
 _LOSSES: Final = ("given_up", "expired", "compacted")
+_RISKS_NOT_COUNTED: Final = (
+    RiskKind.STORE_FAILING,
+    RiskKind.BACKUP_OLD,
+    RiskKind.FILES_UNCHECKED,
+    RiskKind.WORK_STALLED,
+    RiskKind.WORK_FAILING,
+    RiskKind.WORK_UNCHECKED,
+)
+"""The controller does not ask for these during a scrape. Each node has metrics of its own for them."""
 
 
 def family(metric: Metric, samples: Iterable[Sample]) -> str:
@@ -78,6 +88,7 @@ def states(statistics: BrokerStatistics) -> Iterator[str]:
     yield value(table.FENCED, statistics.is_fenced)
     yield family(table.CERTIFICATE_EXPIRY, [((name,), ends) for name, ends in statistics.certificates])
     yield value(table.FILE_PROBLEMS, sum(each.prevents_restart for each in statistics.file_problems))
+    yield from _problems(statistics.problems)
     yield from _raft(statistics.raft)
     yield from _cluster(statistics)
     yield from _log_directories(statistics.log_directories)
@@ -104,6 +115,17 @@ def states(statistics: BrokerStatistics) -> Iterator[str]:
     for at, metric in enumerate(table.OF_BACKUP):
         yield family(metric, [((), statistics.backup_s[at])] if statistics.backup_s else [])
     yield from _partition_series(partitions[:PARTITIONS_WITH_SERIES_MAX])
+
+
+def _problems(problems: Iterable[NodeProblem]) -> Iterator[str]:
+    counts: Counter[tuple[str, str]] = Counter()
+    ages_s: dict[tuple[str, str], float] = {}
+    for each in problems:
+        labels = (each.task, each.symptom)
+        counts[labels] += each.count
+        ages_s[labels] = max(each.age_ms / 1000, ages_s.get(labels, 0.0))
+    yield family(table.BACKGROUND_PROBLEMS, sorted(counts.items()))
+    yield family(table.BACKGROUND_PROBLEM_AGE, sorted(ages_s.items()))
 
 
 def _raft(raft: RaftStatistics) -> Iterator[str]:
@@ -139,8 +161,7 @@ def _cluster(statistics: BrokerStatistics) -> Iterator[str]:
     yield family(table.CLUSTER_LEADERLESS, [((), cluster.partitions_without_leader)] if cluster else [])
     yield family(table.CLUSTER_MOVED, [((), cluster.partitions_off_preferred_leader)] if cluster else [])
     found = [each.kind for each in cluster.risks] if cluster else []
-    not_counted = (RiskKind.STORE_FAILING, RiskKind.BACKUP_OLD, RiskKind.FILES_UNCHECKED)
-    kinds = [kind for kind in RiskKind if kind not in not_counted]
+    kinds = [kind for kind in RiskKind if kind not in _RISKS_NOT_COUNTED]
     risks: list[Sample] = [((kind.value, kind.severity), found.count(kind)) for kind in kinds]
     yield family(table.CLUSTER_RISKS, risks if cluster else [])
 

@@ -128,6 +128,17 @@ BACKGROUND_FAILURES: Final = _row(
     "task",
     "unit",
 )
+BACKGROUND_PROBLEMS: Final = _row(
+    "background_problems",
+    "gauge",
+    "units of background work with an `error`, an `exception` or a `stall` now; `rk cluster status` names them; a task "
+    "without problems has no series",
+    "task",
+    "symptom",
+)
+BACKGROUND_PROBLEM_AGE: Final = _row(
+    "background_problem_age_seconds", "gauge", "age of the oldest of a task's present problems", "task", "symptom"
+)
 
 RAFT_COMMIT_SECONDS: Final = _row(
     "raft_commit_seconds", "histogram", "time from a Raft proposal on this node to its result"
@@ -181,7 +192,8 @@ CLUSTER_MOVED: Final = _row(
 CLUSTER_RISKS: Final = _row(
     "cluster_risks",
     "gauge",
-    "the risks that `rk cluster status` lists: what has `stopped`, is `at_risk` if any one node stops now, or deserves a "
+    "the risks that `rk cluster status` lists, except those of background work, the store and the backup: "
+    "what has `stopped`, is `at_risk` if any one node stops now, or deserves a "
     "`warning`; all are 0 in a healthy cluster; on the controller only",
     "kind",
     "severity",

@@ -7,6 +7,7 @@ If an API has no row here, a node with an authorizer does not start (see `Author
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any, Final, get_args
 
 from raftkafka.broker.authorization import (
@@ -78,6 +79,7 @@ from raftkafka.model.api.offsets import (
     OffsetForLeaderEpochPartitionResponse,
 )
 from raftkafka.model.api.partitions import CreatePartitions
+from raftkafka.model.api.problems import DescribeProblems
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.api.producers import AllocateProducerIds, DescribeProducers, InitProducerId, PartitionProducers
 from raftkafka.model.api.quorum import AddRaftVoter, RemoveRaftVoter
@@ -142,6 +144,14 @@ def _check_schemas(access: Access, request: SyncSchemas, proceed: Proceed) -> Ou
     access.demand(_O.READ, AclResourceType.TOPIC, SCHEMAS_TOPIC)
     if request.changes:
         access.demand(_O.ALTER)
+    return proceed(request)
+
+
+def _check_problems(access: Access, request: DescribeProblems, proceed: Proceed) -> Outcome:
+    """A cause is free text that may name anything, so only a user who can change the ACLs gets subjects and causes."""
+    access.demand(_O.DESCRIBE)
+    if not access.may(_O.ALTER, AclResourceType.CLUSTER, CLUSTER_NAME):
+        request = replace(request, with_names=False)
     return proceed(request)
 
 
@@ -233,6 +243,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     DescribeQuorum: on_cluster(_O.DESCRIBE),
     DescribeCompiledCode: on_cluster(_O.DESCRIBE),
     CheckNodeFiles: on_cluster(_O.DESCRIBE),
+    DescribeProblems: _check_problems,
     DescribeReplicas: on_cluster(_O.DESCRIBE),
     DescribeTiers: topics.check_tiers,
     DescribeLogDirs: _check_log_dirs,

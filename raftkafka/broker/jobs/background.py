@@ -34,8 +34,9 @@ def report(kind: TaskKind, error: BaseException, *, of: Hashable = None) -> str:
     # The exception's text may quote records or secrets, so only the log has it.
     cause = f"{kind} has failed with {type(error).__name__}; see the node's log"
     job = runner.current_job()
-    if job is not None and job.round is not None:
-        # The next round may be minutes away, and only it can tell whether the work has recovered.
+    if job is not None and job.round is not None and job.key.kind.restarts:
+        # The next round may be minutes away, and only it can tell whether the work has recovered. A job that does not
+        # restart may have no next round, and would take the problem with it.
         job.problems.note(key, cause)
         runner.attach(job, key)
     else:

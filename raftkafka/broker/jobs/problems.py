@@ -104,7 +104,7 @@ class Problems:
         """
         now = self.now()
         self.failures[key.kind] += 1
-        problem = self._problems.get(key)
+        problem = self.get(key)
         if problem is None:
             if lasts_s is not None and len(self._expiring) >= EXPIRING_MAX:
                 self.forget(next(iter(self._expiring)))
@@ -117,8 +117,7 @@ class Problems:
         else:
             problem.expires_at = now + lasts_s
             self._expiring[key] = problem
-        # The loop's handler logs an exception, with its traceback.
-        if now >= problem.counts_from and key.symptom is not Symptom.EXCEPTION:
+        if _belongs_in_log(problem, now):
             self._log_problem(problem)
 
     def solve(self, key: ProblemKey) -> None:
@@ -137,7 +136,11 @@ class Problems:
 
     def get(self, key: ProblemKey) -> Problem | None:
         """The problem with this key, even if it is too young to show."""
-        return self._problems.get(key)
+        problem = self._problems.get(key)
+        if problem is not None and _has_expired(problem, self.now()):
+            self.forget(key)
+            return None
+        return problem
 
     def current(self, *kinds: TaskKind) -> list[Problem]:
         """The problems of these kinds, or of all kinds. The oldest comes first."""
@@ -151,14 +154,19 @@ class Problems:
     def review(self) -> None:
         """Drop the expired problems, and bring the stalls up to date. The node also calls this periodically, for its log."""
         now = self.now()
-        for problem in list(self._expiring.values()):
-            if problem.expires_at is not None and now >= problem.expires_at:
+        for problem in list(self._problems.values()):
+            if _has_expired(problem, now):
                 self.forget(problem.key)
+            elif not problem.is_logged and _belongs_in_log(problem, now):
+                self._log_problem(problem)  # It has outlasted its grace without another failure.
+        self._review_stalls(now)
 
+    def _review_stalls(self, now: float) -> None:
         stalls: dict[ProblemKey, float] = {}
         for job in self._jobs:
             if job.busy_since is not None and now - job.busy_since >= STALL_S:
-                stalls.setdefault(job.key._replace(symptom=Symptom.STALL), job.busy_since)
+                key = job.key._replace(symptom=Symptom.STALL)
+                stalls[key] = min(job.busy_since, stalls.get(key, now))  # Several jobs may have the same key.
         for key in [each for each in self._problems if each.symptom is Symptom.STALL and each not in stalls]:
             self.solve(key)
         for key, since in stalls.items():
@@ -192,6 +200,15 @@ class Problems:
         if kind not in self._logs:
             self._logs[kind] = LimitedLog(_log, burst=10, every_s=6.0)
         return self._logs[kind]
+
+
+def _has_expired(problem: Problem, now: float) -> bool:
+    return problem.expires_at is not None and now >= problem.expires_at
+
+
+def _belongs_in_log(problem: Problem, now: float) -> bool:
+    """The loop's handler logs an exception, with its traceback."""
+    return now >= problem.counts_from and problem.key.symptom is not Symptom.EXCEPTION
 
 
 OF_NODE: Final[ContextVar[Problems | None]] = ContextVar("problems", default=None)

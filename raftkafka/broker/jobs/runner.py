@@ -48,6 +48,8 @@ async def idle(waiting: Awaitable[_T]) -> _T:
     # A child task inherits the job, but its waits must not hide that the job itself hangs.
     if job is None or job.task is not asyncio.current_task():
         return await waiting
+    if job.busy_since is None:
+        return await waiting  # The end of this wait must not end an enclosing `idle`.
     job.busy_since = None
     try:
         return await waiting
@@ -85,6 +87,8 @@ def succeeded() -> None:
     if job.key in job.noted:
         job.noted.remove(job.key)
         job.problems.solve(job.key)
+    if job.round is not None:
+        job.round.discard(job.key)
 
 
 def attach(job: Job, key: ProblemKey) -> None:

@@ -1,4 +1,4 @@
-"""Every kind of background task, and the most that an unexpected exception in it may stop.
+"""Every kind of background task, the most that an unexpected exception in it may stop, and the remedy for its problems.
 
 Layer 3. A kind's value names it in the log, in the metrics and in the stalls benchmark. Only a node that cannot trust
 its own state ends: the input that breaks a task on one node usually reaches the other nodes too.
@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from enum import StrEnum
 from typing import Final, Self
+
+from raftkafka.model.risks import Action
 
 
 class Unit(StrEnum):
@@ -39,6 +41,14 @@ class TaskKind(StrEnum):
         kind = str.__new__(cls, label)
         kind._value_, kind.unit, kind.restarts = label, unit, restarts
         return kind
+
+    @property
+    def remedy(self) -> Action:
+        """What the operator does if this work fails in an expected way, or stands still."""
+        for action, kinds in _REMEDIES.items():
+            if self in kinds:
+                return action
+        return Action.CHECK_WORK
 
     # The node would hold a role that it does not fill, or would not know what is on its disk.
     START = "the start of the node", Unit.NODE
@@ -147,3 +157,18 @@ class TaskKind(StrEnum):
     ZOOKEEPER_CLIENT = "zookeeper clients", Unit.CONNECTION
     ZOOKEEPER_SESSIONS = "zookeeper sessions", Unit.TASK, _RESTARTS
     ZOOKEEPER_UPKEEP = "zookeeper upkeep", Unit.TASK
+
+
+_REMEDIES: Final[dict[Action, set[TaskKind]]] = {
+    Action.CHECK_DISK: {TaskKind.RAFT_SYNC, TaskKind.RAFT_SNAPSHOT, TaskKind.RAFT_DIRECTORY, TaskKind.REPLICA_LOG, TaskKind.TRUNCATIONS, TaskKind.LOG_STARTS, TaskKind.WATERMARK_CHECKPOINT, TaskKind.RECOVERY_CHECKPOINT, TaskKind.LOG_START_CHECKPOINT, TaskKind.HISTORY_CHECKPOINT, TaskKind.JOURNAL_CHECKPOINT, TaskKind.JOURNAL_COMMIT, TaskKind.FLUSH, TaskKind.RETENTION, TaskKind.COMPACTION},
+    Action.CHECK_NETWORK: {TaskKind.MEMBERSHIP, TaskKind.CATCH_UP, TaskKind.VOTER_ADDRESSES, TaskKind.RAFT_DIAL},
+    Action.CHECK_REPLICAS: {TaskKind.REPLICA_ROLE, TaskKind.REPLICA_APPEND, TaskKind.FETCHER, TaskKind.ISR_PROPOSALS, TaskKind.ISR_SWEEP},
+    Action.CHECK_TRANSACTIONS: {TaskKind.TRANSACTION_END, TaskKind.TRANSACTION_TIMEOUTS, TaskKind.MARKERS, TaskKind.UNANSWERED_BATCHES},
+    Action.CHECK_DEAD_LETTERS: {TaskKind.DEAD_LETTERS},
+    Action.CHECK_LINK: {TaskKind.LINK_FOLLOWER, TaskKind.LINK_COPIER, TaskKind.LINK_FETCHER, TaskKind.LINK_COPY},
+    Action.CHECK_STORE: {TaskKind.TIER_PROBE, TaskKind.TIER_ROUNDS, TaskKind.TIER_UPLOAD, TaskKind.TIER_RETENTION, TaskKind.TIER_COMMITS, TaskKind.TIER_DOWNLOAD, TaskKind.TIER_PRESSURE, TaskKind.TIER_CLAIM, TaskKind.TIER_SWEEP},
+    Action.CHECK_BACKUP: {TaskKind.BACKUP_ROUNDS, TaskKind.BACKUP_MERGES, TaskKind.BACKUP_VERIFICATION},
+    Action.CHECK_RESTORE: {TaskKind.RESTORE},
+    Action.CHECK_REGISTRY: {TaskKind.SCHEMA_FOLLOWER, TaskKind.SCHEMA_READS},
+}
+"""The kinds that have a command or a runbook of their own. `model.risks` words each remedy."""

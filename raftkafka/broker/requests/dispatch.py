@@ -23,7 +23,7 @@ READS: Final = frozenset(
     | {"DescribeAcls", "DescribeCluster", "DescribeConfigs", "DescribeLogDirs", "DescribeProducers", "DescribeQuorum"}
     | {"DescribeUpkeep", "ConsumerGroupDescribe", "ShareGroupDescribe", "DescribeShareGroupOffsets"}
     | {"DescribeSharePartitions", "DescribeLinks", "CheckLink", "DescribeCompiledCode", "DescribeTiers"}
-    | {"DescribeReplicas", "CheckNodeFiles"}
+    | {"DescribeReplicas", "CheckNodeFiles", "DescribeProblems"}
     | {"DescribeBackup", "ListBackups"}
 )
 """The handlers of these APIs have no effects, so they are cancelled when their connection closes. All others finish."""

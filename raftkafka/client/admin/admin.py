@@ -56,6 +56,7 @@ if TYPE_CHECKING:
     from raftkafka.model.api.node_files import CheckNodeFilesResponse
     from raftkafka.model.api.offsets import ListOffsetsPartitionResponse
     from raftkafka.model.api.partitions import CreatePartitionsResponse, NewPartitions
+    from raftkafka.model.api.problems import DescribeProblemsResponse
     from raftkafka.model.api.quotas import DescribedQuota, QuotaAlteration, QuotaFilter
     from raftkafka.model.api.reassignments import OngoingReassignment
     from raftkafka.model.api.replicas import ReplicasOf, ReplicaState
@@ -441,6 +442,16 @@ class Admin(
         from raftkafka.model.api.node_files import CheckNodeFilesResponse
 
         return await check(self._router, lambda request: self._read(request, CheckNodeFilesResponse))
+
+    async def describe_problems(self) -> DescribeProblemsResponse:
+        """Return the background work that fails or stands still on any node. Raises ApiError.
+
+        This needs DESCRIBE on the cluster. The subjects, and the causes of errors, also need ALTER on it.
+        """
+        from raftkafka.client.admin.problems import describe
+        from raftkafka.model.api.problems import DescribeProblemsResponse
+
+        return await describe(self._router, lambda request: self._read(request, DescribeProblemsResponse))
 
     async def survey(self) -> Survey:
         """Return the brokers, voters, disks, topics and moves at once. Needs DESCRIBE on the cluster. Raises ApiError."""

@@ -19,6 +19,7 @@ from raftkafka.model.api.cluster import (
 from raftkafka.model.api.configs import DescribeConfigs, DescribeConfigsResource, DescribeConfigsResponse, ResourceType
 from raftkafka.model.api.log_dirs import DescribedLogDir
 from raftkafka.model.api.node_files import CheckNodeFilesResponse
+from raftkafka.model.api.problems import DescribeProblemsResponse
 from raftkafka.model.api.reassignments import OngoingReassignment
 from raftkafka.model.api.replicas import ReplicaState
 from raftkafka.model.api.tiers import DescribeTiersResponse
@@ -51,6 +52,7 @@ class Survey:
     backup: DescribeBackupResponse | None = None
     files: CheckNodeFilesResponse | None = CheckNodeFilesResponse()
     offline: frozenset[tuple[TopicId, PartitionIndex, NodeId]] = frozenset()
+    problems: DescribeProblemsResponse | None = DescribeProblemsResponse()
 
     def is_led(self, topic: TopicMetadata, partition: PartitionMetadata) -> bool:
         """The last eligible replica stays the leader in the metadata even while it is offline."""
@@ -76,6 +78,7 @@ class Survey:
             )
             .with_store(self.tiers, self.backup)
             .with_files(self.files)
+            .with_problems(self.problems)
         )
 
     def _facts(self, topic: TopicMetadata) -> TopicFacts:
@@ -117,6 +120,7 @@ class _Describes(Protocol):
     async def describe_replicas(self) -> Sequence[ReplicaState]: ...
     async def describe_backup(self) -> DescribeBackupResponse: ...
     async def check_node_files(self) -> CheckNodeFilesResponse: ...
+    async def describe_problems(self) -> DescribeProblemsResponse: ...
     async def list_topics(self, *, include_internal: bool) -> Sequence[str]: ...
     async def known_topics(self, names: Sequence[str], /) -> Sequence[TopicMetadata]: ...
 
@@ -126,7 +130,7 @@ async def survey(
 ) -> Survey:
     cluster, quorum = await admin.describe_cluster(), await admin.describe_quorum()
     has_controller = quorum.leader_id != NO_NODE
-    upkeep, moves, tiers, backup, offline, (files, answers) = await asyncio.gather(
+    upkeep, moves, tiers, backup, offline, (files, answers, problems) = await asyncio.gather(
         _if_told(admin.describe_upkeep() if has_controller and cluster.feature_level >= UPKEEP else None),
         _if_told(admin.list_partition_reassignments() if has_controller else None),
         _if_told(admin.describe_tiers(())),
@@ -137,6 +141,7 @@ async def survey(
             asyncio.gather(
                 *(_if_told(admin.describe_log_dirs([each.node_id])) for each in cluster.brokers if not each.fenced)
             ),
+            _if_told(admin.describe_problems()),
         ),
     )
     log_dirs = {node: dirs for answer in answers if answer for node, dirs in answer.items()}
@@ -167,6 +172,7 @@ async def survey(
         tiers=tiers,
         backup=backup,
         files=files,
+        problems=problems,
         offline=frozenset([(each.topic_id, each.partition, each.node_id) for each in offline or ()]),
     )
 

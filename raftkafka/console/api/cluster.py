@@ -13,6 +13,7 @@ from raftkafka.console.api.schema import Says
 from raftkafka.console.context import Context, or_none
 from raftkafka.console.sizes import broker_sizes, log_dirs, log_sizes, tiers_of
 from raftkafka.model.api.cluster import DescribeQuorumResponse
+from raftkafka.model.api.problems import NodeProblem
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
 from raftkafka.model.risks import Risk, Severity, Subject
@@ -63,6 +64,19 @@ class ClusterThroughput:
 
 
 @frozen
+class WorkProblem:
+    """Background work of one node that fails or stands still."""
+
+    node_id: int
+    task: str
+    symptom: Annotated[str, Says("error, exception or stall")]
+    subjects: Annotated[tuple[str, ...], Says("the first few; empty without ALTER on the cluster")]
+    count: Annotated[int, Says("the number of problems with this task, symptom and cause")]
+    cause: str
+    age_ms: Annotated[int, Says("the age of the oldest of them")]
+
+
+@frozen
 class ClusterRisk:
     """Something that has stopped, stops if one of `nodes` stops, or needs attention."""
 
@@ -80,6 +94,7 @@ class ClusterRisk:
     action: str
     remedy: str
     command: str | None
+    problem: Annotated[WorkProblem | None, Says("null unless the kind is work_stalled or work_failing")]
 
 
 @frozen
@@ -113,10 +128,12 @@ async def get_cluster(call: Call[NoQuery, None]) -> Cluster:
     described = or_none(asyncio.wait_for((await context.admin()).describe_backup(), GLANCE_S))
     checked = or_none(asyncio.wait_for((await context.admin()).check_node_files(), GLANCE_S))
     asked = quorum_of(context), _groups(context), log_dirs(context), tiers_of(context, ()), described, checked
-    quorum, groups, dirs, tiers, backup, files = await asyncio.gather(*asked)
+    listed = or_none(asyncio.wait_for((await context.admin()).describe_problems(), GLANCE_S))
+    (quorum, groups, dirs, tiers, backup, files), problems = await asyncio.gather(asyncio.gather(*asked), listed)
     assessment = (await in_slices(context.broker.view.risks, quorum, dirs)).with_store(tiers, backup)
     if files is not None:  # a silent node delays the answer beyond a glance, and has risks of its own
         assessment = assessment.with_files(files)
+    assessment = assessment.with_problems(problems)
     age_ms = backup.complete_age_ms if backup and backup.complete_age_ms >= 0 else None
     leader = figures.leader_id
     rate = context.throughput.total
@@ -199,6 +216,19 @@ def _risk(risk: Risk) -> ClusterRisk:
         action=risk.action.value,
         remedy=risk.remedy,
         command=risk.command,
+        problem=None if risk.problem is None else _problem(risk.problem),
+    )
+
+
+def _problem(problem: NodeProblem) -> WorkProblem:
+    return WorkProblem(
+        node_id=problem.node_id,
+        task=problem.task,
+        symptom=problem.symptom,
+        subjects=problem.subjects,
+        count=problem.count,
+        cause=problem.cause,
+        age_ms=problem.age_ms,
     )
 
 

@@ -3,7 +3,7 @@
 import { card, pill } from "./parts.js";
 import { h } from "../dom.js";
 import { language, t } from "../i18n/texts.js";
-import { number } from "../format.js";
+import { duration, number } from "../format.js";
 
 const NAMES_SHOWN = 3;
 
@@ -22,15 +22,24 @@ const listed = (ids, type) => new Intl.ListFormat(language(), { type }).format(i
 
 function item(risk) {
   const values = {
-    detail: risk.detail,
+    detail: risk.problem ? work(risk.problem) : risk.detail,
     any: listed(risk.nodes, "disjunction"),
     all: t("risks.nodes", { count: risk.waits_for.length, names: listed(risk.waits_for, "conjunction") }),
   };
-  const remedy = t(`remedy.${risk.action}`, values).split("`").map((part, at) => (at % 2 ? h("code", {}, part) : part));
+  // The file of a refused renewal is valid, so it needs a restart and no correction.
+  const key = risk.kind === "renewal_refused" ? "risks.restart" : `remedy.${risk.action}`;
+  const remedy = t(key, values).split("`").map((part, at) => (at % 2 ? h("code", {}, part) : part));
   return h("li", {}, pill(t(`severity.${risk.severity}`), color(risk)), h("div", {},
     h("b", {}, t(`risk.${risk.kind}`, values)),
     risk.partitions ? h("div", {}, affected(risk)) : null,
     h("div.muted", {}, remedy)));
+}
+
+function work({ task, subjects, count, cause, age_ms }) {
+  const names = [...subjects];
+  const others = count - names.length;
+  if (count > 1 && others) names.push(t("risks.hidden", { shown: number(others) }));
+  return t("risks.work", { work: names.length ? `${task} (${names.join(", ")})` : task, age: duration(age_ms), cause });
 }
 
 function affected({ subject, partitions, topics, topic_count }) {
