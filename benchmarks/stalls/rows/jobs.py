@@ -231,6 +231,7 @@ ROWS = [
     ordered("flush", "flush", before=_write_unsynced),
     ordered("Raft's directory"),
     ordered("check of certificates and secrets"),
+    ordered("review of problems"),
     job("Raft snapshot", _snapshot),
     ordered("garbage collection", "collect"),
     job("clients leave", _clients_leave),
