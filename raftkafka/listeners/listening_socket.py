@@ -15,8 +15,9 @@ from typing import Final, Generic, TypeVar
 from raftkafka.broker.access.audit import Refusals
 from raftkafka.broker.access.audit import visitor as context_of
 from raftkafka.listeners.admission import Admission, Closable
-from raftkafka.listeners.log_limit import LimitedLog
+from raftkafka.listeners.complaints import complaint_log
 from raftkafka.model.errors import StartupError
+from raftkafka.model.limited_log import LimitedLog
 from raftkafka.model.settings.values import Listener
 from raftkafka.ports.tls import Tls
 from raftkafka.sockets.handshakes import Handshakes
@@ -37,12 +38,11 @@ class ListeningSocket(Generic[V]):
     def __init__(self, *, listener: Listener, admission: Admission, log: logging.Logger, setting: str = "") -> None:
         self._listener = listener
         self._admission = admission
-        self._log = log
-        self._complaints = LimitedLog(log)
+        self._complaints = complaint_log(log)
         self._refusals = Refusals()
         self._said_first = f"{setting}: " if setting else ""
         self._inside: dict[V, None] = {}
-        self._full_logged = False
+        self._full_log = LimitedLog(log)
         self._server: Server | None = None
         self._empty = asyncio.Event()
         self._closing = False
@@ -78,7 +78,7 @@ class ListeningSocket(Generic[V]):
 
     def _refused(self, address: str, why: str) -> None:
         now = asyncio.get_running_loop().time()
-        self._complaints.say(logging.WARNING, f"refusing {address} on {self._listener}: {why}", now=now)
+        self._complaints.write(logging.WARNING, f"refusing {address} on {self._listener}: {why}", now=now)
         self._refusals.login(context_of(self._listener.name, address), now, user="", mechanism="TLS", reason=why)
 
     @property
@@ -122,22 +122,24 @@ class ListeningSocket(Generic[V]):
         if self._closing:
             return False  # accepted before `close`, but set up after it
         if not is_node and not self._admission.make_room(address):
-            # A flood of connections must not flood the log.
-            if not self._full_logged:
-                self._full_logged, census = True, self._admission.census
-                self._log.warning(
-                    "refusing a connection of %s on %s: %d are open, %d of them from there%s",
-                    *(address, self._listener, len(census.addresses), census.per_address[address]),
-                    "" if self._admission.sockets.room else "; the node has no more descriptors (see ulimit -n)",
-                )
+            self._log_full(address)
             return False
-        if not is_node:
-            self._full_logged = False
         self._inside[connection] = None
         self._admission.add(connection, address)
         if isinstance(transport, SocketTransport):
             transport.accepted.admit()
         return True
+
+    def _log_full(self, address: str) -> None:
+        """All such refusals count as the same line, because a flood of connections must not flood the log."""
+        census = self._admission.census
+        text = (
+            f"refusing a connection of {address} on {self._listener}: "
+            f"{len(census.addresses)} are open, {census.per_address[address]} of them from there"
+        )
+        if not self._admission.sockets.room:
+            text += "; the node has no more descriptors (see ulimit -n)"
+        self._full_log.write(logging.WARNING, text, now=asyncio.get_running_loop().time(), key="full")
 
     def admit_candidate(self, connection: V, address: str) -> bool:
         """Whether a connection that `admit` has refused may stay to prove that it comes from a node."""

@@ -26,6 +26,7 @@ from raftkafka.metadata.image import Image
 from raftkafka.model.errors import InvariantViolationError, RaftKafkaError
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.ids import BrokerEpoch
+from raftkafka.model.limited_log import LimitedLog
 from raftkafka.model.settings.values import Settings
 from raftkafka.node.advertised import advertised
 from raftkafka.node.assembly import Parts, assemble
@@ -336,13 +337,13 @@ class Node:
 
 
 async def _say_until(state: Callable[[], tuple[bool, str]], *, interval_s: float) -> bool:
-    """Log each new reason until the state is reached. True if there was any."""
-    said = ""
+    """Log each new reason until the state is reached, and one that lasts once a minute. True if there was any."""
+    log = LimitedLog(_log, every_s=interval_s)
+    has_waited = False
     while True:
         is_reached, reason = state()
         if is_reached:
-            return bool(said)
-        if reason != said:
-            said = reason
-            _log.info("%s", reason)
+            return has_waited
+        has_waited = True
+        log.write(logging.INFO, reason, now=asyncio.get_running_loop().time())
         await runner.pause(interval_s)

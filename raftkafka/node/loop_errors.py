@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from raftkafka.broker.jobs.background import KIND
 from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
+from raftkafka.model.limited_log import KEYS_MAX, LimitedLog
 
 _log = logging.getLogger("raftkafka.node")
 
@@ -22,7 +23,10 @@ class LoopErrors:
 
     def __init__(self, on_failure: Callable[[TaskKind, BaseException | None], object]) -> None:
         self._on_failure = on_failure
-        self._quiet_until: dict[tuple[TaskKind, type], float] = {}
+        # The burst is large, so that the failures of other tasks do not hide the one that ends the node.
+        self._tracebacks = LimitedLog(
+            _log, again_s=TRACEBACK_INTERVAL_S, burst=KEYS_MAX, every_s=TRACEBACK_INTERVAL_S / KEYS_MAX
+        )
 
     def __call__(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         if _is_late_handshake(context):
@@ -31,9 +35,9 @@ class LoopErrors:
         kind, error = context.get(KIND, TaskKind.OTHER), context.get("exception")
         if KIND not in context:
             loop.default_exception_handler(context)
-        elif loop.time() >= self._quiet_until.get((kind, type(error)), 0.0):
-            self._quiet_until[kind, type(error)] = loop.time() + TRACEBACK_INTERVAL_S
-            _log.error("background task: %s, which stops its %s", context["message"], _what_stops(kind), exc_info=error)
+        else:
+            text = f"background task: {context['message']}, which stops its {_what_stops(kind)}"
+            self._tracebacks.write(logging.ERROR, text, now=loop.time(), key=(kind, type(error)), error=error)
         self._on_failure(kind, error)
 
 

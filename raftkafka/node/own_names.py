@@ -14,6 +14,7 @@ from asyncio.tasks import sleep
 from typing import Final
 
 from raftkafka.client.connection.names import is_literal, look_up
+from raftkafka.model.limited_log import LimitedLog
 from raftkafka.model.settings.values import Settings
 
 _log = logging.getLogger("raftkafka.node")
@@ -27,12 +28,11 @@ async def wait_for_own_names(settings: Settings) -> None:
     """Return when the names can be bound, or after `PATIENCE_S`. The listeners then report what is wrong."""
     loop = asyncio.get_running_loop()
     deadline = loop.time() + PATIENCE_S
+    log = LimitedLog(_log, again_s=PATIENCE_S)
     for host in _own_names(settings):
-        said = None
         while loop.time() < deadline and (problem := await _problem(host)) is not None:
-            if problem != said:
-                said = problem
-                _log.warning("cannot listen on %s yet, waiting up to %.0f s: %s", host, deadline - loop.time(), problem)
+            text = f"cannot listen on {host} yet, waiting up to {deadline - loop.time():.0f} s: {problem}"
+            log.write(logging.WARNING, text, now=loop.time(), key=(host, problem))
             await sleep(RETRY_S)
 
 

@@ -30,6 +30,7 @@ from raftkafka.client.connection.connection import (
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.broker_lifecycle import BrokerHeartbeat
 from raftkafka.model.api.cluster import ApiVersions
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import NodeId
@@ -37,8 +38,7 @@ from raftkafka.ports.peer import FETCH, LISTS_PARTITIONS, PeerUnavailableError
 from raftkafka.ports.tls import Tls
 from raftkafka.wire.busy_poll import BusyPoll
 
-BACKOFF_MIN_S: Final = 0.02
-BACKOFF_MAX_S: Final = 0.5
+RECONNECTS: Final = Backoff(first_s=0.02, max_s=0.5)
 IDLE_S: Final = 1.0
 """A connection that has been silent for longer is checked, which costs its request one more round trip."""
 
@@ -217,8 +217,8 @@ class NodePeers:
                 peer.connection = None
             connection = await self._log_in(kind, node_id, *address)
         except ConnectionFailedError:
-            peer.not_before = loop.time() + min(BACKOFF_MAX_S, BACKOFF_MIN_S * 2 ** min(peer.failures, 10))
             peer.failures += 1
+            peer.not_before = loop.time() + RECONNECTS.delay_s(peer.failures)
             raise
         else:
             peer.failures = 0

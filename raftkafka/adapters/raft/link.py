@@ -13,7 +13,7 @@ import struct
 from collections.abc import Callable
 from typing import Final, Protocol, cast
 
-from raftkafka.adapters.raft.log_limit import LimitedLog
+from raftkafka.adapters.raft.complaints import Complaints
 from raftkafka.adapters.raft.messages import FRAME_MAX_BYTES
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.ids import NodeId
@@ -58,14 +58,14 @@ class Link(asyncio.Protocol):
         self,
         owner: LinkOwner,
         auth: NodeAuthClient | NodeAuthServer,
-        complaints: LimitedLog | None = None,
+        complaints: Complaints | None = None,
         on_failed_login: Callable[[str, str], None] | None = None,
         slack_s: float = 0.0,
     ) -> None:
         self._handshake_timeout_s = HANDSHAKE_TIMEOUT_S + slack_s
         self._on_failed_login = on_failed_login
         self._owner = owner
-        self._complaints = complaints if complaints is not None else LimitedLog(_log)
+        self._complaints = complaints if complaints is not None else Complaints(_log)
         self._auth = auth
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport | None = None

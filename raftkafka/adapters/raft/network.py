@@ -21,8 +21,8 @@ from ssl import SSLContext, SSLError
 from typing import Final, cast
 
 from raftkafka.adapters.raft.address_check import answers
+from raftkafka.adapters.raft.complaints import Complaints
 from raftkafka.adapters.raft.link import Link
-from raftkafka.adapters.raft.log_limit import LimitedLog
 from raftkafka.adapters.raft.messages import Answer, AppendEntries, Message, decode, encode
 from raftkafka.adapters.raft.patience import Patience
 from raftkafka.broker.access.audit import Refusals, visitor
@@ -97,7 +97,7 @@ class Network:
         self._server: Server | None = None
         self._keepalive: asyncio.TimerHandle | None = None
         self._open = False
-        self._complaints = LimitedLog(_log)
+        self._complaints = Complaints(_log)
         self._refusals = Refusals()
 
     async def listen(self, listener: Listener) -> None:

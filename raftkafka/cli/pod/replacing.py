@@ -16,17 +16,19 @@ from typing import Final
 from raftkafka.cli.pod.kubernetes_api import KubernetesError
 from raftkafka.cli.pod.release import CLIENT_PORT, Release
 from raftkafka.cli.pod.stateful_set import PodState, Rollout, StatefulSet
+from raftkafka.model.limited_log import LimitedLog
 
 _log = logging.getLogger("raftkafka.node")
 
 _LOOK_S: Final = 10.0
 _CONNECT_S: Final = 3.0
+_LOG_AGAIN_S: Final = 3_600.0
 
 
 def follow_rollouts(release: Release, node_id: int, pods: StatefulSet) -> None:
     """Replace each pod that is stuck at two looks in a row. Never returns."""
     before: dict[int, PodState] = {}
-    said = ""
+    failures = LimitedLog(_log, again_s=_LOG_AGAIN_S)
     while True:
         time.sleep(_LOOK_S)
         try:
@@ -35,11 +37,10 @@ def follow_rollouts(release: Release, node_id: int, pods: StatefulSet) -> None:
                 if before.get(ordinal) == pod:
                     _log.warning("pod %s-%d does not run, so the rollout replaces it now", release.name, ordinal)
                     pods.replace(ordinal, pod)
-            before, said = stuck, ""
+            before = stuck
         except KubernetesError as error:
-            if str(error) != said:
-                _log.warning("cannot follow rollouts: %s", error)
-            before, said = {}, str(error)
+            failures.write(logging.WARNING, f"cannot follow rollouts: {error}", now=time.monotonic())
+            before = {}
 
 
 def stuck_pods(node_id: int, rollout: Rollout, listens: Callable[[int], bool]) -> dict[int, PodState]:

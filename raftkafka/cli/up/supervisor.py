@@ -9,9 +9,9 @@ from typing import Final
 
 from raftkafka.cli.up.layout import NodePlace
 from raftkafka.cli.up.processes import Children, how_it_ended, readiness
+from raftkafka.model.backoff import Backoff
 
-DELAY_FIRST_S: Final = 1.0
-DELAY_MAX_S: Final = 30.0
+RESTARTS: Final = Backoff(first_s=1.0, max_s=30.0)
 STABLE_S: Final = 60.0
 """After a node has run this long, its delay is reset."""
 
@@ -20,7 +20,8 @@ STABLE_S: Final = 60.0
 class _Restart:
     """The restart state of one node. `due_at` is None while the node runs."""
 
-    delay_s: float = DELAY_FIRST_S
+    exits: int = 0
+    """The exits since the node last ran for STABLE_S."""
     started_at: float = 0.0
     due_at: float | None = None
     is_starting: bool = False
@@ -56,7 +57,9 @@ class Supervisor:
         restart = self._restarts.setdefault(place.node_id, _Restart())
         now = self._now()
         if restart.started_at and now - restart.started_at >= STABLE_S:
-            restart.delay_s = DELAY_FIRST_S
-        restart.due_at, restart.is_starting = now + restart.delay_s, False
-        self._tell(f"node {place.node_id} {how_it_ended(place, code)}; starting it again in {restart.delay_s:g} s")
-        restart.delay_s = min(2 * restart.delay_s, DELAY_MAX_S)
+            restart.exits = 0
+        restart.exits += 1
+        delay_s = RESTARTS.delay_s(restart.exits)
+        restart.due_at = now + delay_s
+        restart.is_starting = False
+        self._tell(f"node {place.node_id} {how_it_ended(place, code)}; starting it again in {delay_s:g} s")

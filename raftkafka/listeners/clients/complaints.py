@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 
-from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.context import NATIVE_SOFTWARE, RequestContext
+from raftkafka.model.limited_log import LimitedLog
 
 
 class Complaints:
@@ -24,4 +24,4 @@ class Complaints:
         names = () if context.software == NATIVE_SOFTWARE else (context.client_id, *context.software)
         client = " ".join([each for each in names if each])
         who = f"{context.client_address} ({client[:255]!r})" if client else context.client_address
-        self._log.say(level, f"closing {who} on {context.listener}: {reason}", now=asyncio.get_running_loop().time())
+        self._log.write(level, f"closing {who} on {context.listener}: {reason}", now=asyncio.get_running_loop().time())

@@ -13,11 +13,11 @@ from raftkafka.listeners.clients.arrivals import Arrivals
 from raftkafka.listeners.clients.hold import Gate
 from raftkafka.listeners.clients.produce_round import ProduceRound
 from raftkafka.listeners.listening_socket import ListeningSocket
-from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.api import Request
 from raftkafka.model.context import RequestContext
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
+from raftkafka.model.limited_log import LimitedLog
 from raftkafka.model.settings.values import NetworkSettings
 from raftkafka.ports.logins import Logins
 from raftkafka.ports.probe import Probe

@@ -15,8 +15,8 @@ from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.listeners.clients.context import ConnectionContext, Dispatch
 from raftkafka.listeners.clients.hold import Gate
 from raftkafka.listeners.clients.produce_round import ProduceRound
+from raftkafka.listeners.complaints import complaint_log
 from raftkafka.listeners.listening_socket import ListeningSocket
-from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.context import RequestContext
 from raftkafka.model.ids import NodeId
 from raftkafka.model.settings.values import Listener, NetworkSettings
@@ -83,7 +83,7 @@ class BrokerServer:
             socket=self._socket,
             names=names,
             budgets=budgets,
-            complaints=LimitedLog(_LOG),
+            complaints=complaint_log(_LOG),
             busy_poll=busy_poll,
             principal_of=None if tls is None else tls.principal_of,
             logins=logins,

@@ -16,9 +16,9 @@ from starlette.types import Message, Receive, Scope, Send
 from uvicorn.config import Config
 from uvicorn.server import ServerState
 
+from raftkafka.listeners.complaints import complaint_log
 from raftkafka.listeners.http.connection import HttpConnection, Refusal, error_body, plain_headers
 from raftkafka.listeners.http.limits import HttpLimits
-from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.model.errors import StartupError
 from raftkafka.model.settings.values import Listener
 from raftkafka.ports.access import CONNECTION
@@ -58,7 +58,7 @@ class HttpServer:
     ) -> None:
         self._key = key
         self._sockets = sockets
-        self._complaints = LimitedLog(_LOG)
+        self._complaints = complaint_log(_LOG)
         self._on_refused_handshake = on_refused_handshake
         self._tls = tls
         self._listener = listener
@@ -103,7 +103,7 @@ class HttpServer:
 
     def _refused(self, address: str, why: str) -> None:
         now = asyncio.get_running_loop().time()
-        self._complaints.say(logging.WARNING, f"refusing {address} on {self._listener}: {why}", now=now)
+        self._complaints.write(logging.WARNING, f"refusing {address} on {self._listener}: {why}", now=now)
         self._on_refused_handshake(address, why)
 
     async def stop(self) -> None:

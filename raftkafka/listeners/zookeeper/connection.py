@@ -24,13 +24,13 @@ from raftkafka.broker.turns import turns
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.listeners.listening_socket import ListeningSocket
-from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.receive_buffers import ReceiveBuffer
 from raftkafka.listeners.zookeeper.traffic import Traffic
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import LoginRefusedError, ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.hosts import host_of
+from raftkafka.model.limited_log import LimitedLog
 from raftkafka.model.slices import pause
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.model.zookeeper.events import WatchedEvent
@@ -266,7 +266,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._shared.budgets.held.report(self, self.held_bytes)
 
     def _complain(self, level: int, reason: object) -> None:
-        self._shared.complaints.say(level, f"closing {self._address} on {LISTENER}: {reason}", now=self._loop.time())
+        self._shared.complaints.write(level, f"closing {self._address} on {LISTENER}: {reason}", now=self._loop.time())
 
     # Requests
 

@@ -14,8 +14,8 @@ from typing import Final
 from raftkafka.broker.access.audit import Refusals
 from raftkafka.listeners.admission import Admission, Census
 from raftkafka.listeners.budgets import ConnectionBudgets
+from raftkafka.listeners.complaints import complaint_log
 from raftkafka.listeners.listening_socket import ListeningSocket
-from raftkafka.listeners.log_limit import LimitedLog
 from raftkafka.listeners.zookeeper.connection import ConnectionContext, ZooKeeperConnection
 from raftkafka.listeners.zookeeper.traffic import Traffic
 from raftkafka.model.frozen import frozen
@@ -85,7 +85,7 @@ class ZooKeeperServer:
             words=self._word,
             clock=clock,
             budgets=budgets,
-            complaints=LimitedLog(_LOG),
+            complaints=complaint_log(_LOG),
             traffic=self._traffic,
             guard=guard,
             listener=listener.name,

@@ -59,7 +59,7 @@ def test_the_delay_grows_until_the_node_has_run_for_a_while(scene):
         clock[0] += seconds
         nodes.ends = [(nodes.places[0], 1)]
         supervisor.look()
-        clock[0] += module.DELAY_MAX_S
+        clock[0] += module.RESTARTS.max_s
         supervisor.look()
         return told.pop().rpartition(" in ")[2]
 
