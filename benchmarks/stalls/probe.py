@@ -190,7 +190,7 @@ class ProbedNode(Node):
         """Move the time of share groups forward. Their real timers then fire, all at once."""
         self._meter.read()
         table = self.parts.shares.table
-        table.surroundings.skew_s += seconds
+        table.context.skew_s += seconds
         for share in table:
             share.changed()
         self._meter.skip()

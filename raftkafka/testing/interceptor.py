@@ -52,7 +52,7 @@ class NodeInterceptor:
         self._store = services.store
         self._injection = Injection(dispatch, plan=self._plan, store=services.store)
         self.narrator = Narrator(self._story, services)
-        services.shares.table.surroundings.watch = self._delivery_ended
+        services.shares.table.context.watch = self._delivery_ended
         return self._intercept
 
     def _delivery_ended(self, share: SharePartition, outcome: str, span: Span) -> None:

@@ -184,7 +184,7 @@ class Site:
 
 async def _served(node, context, request, answer):
     try:
-        response = node.parts.servers[0]._surroundings.dispatch(context, request)
+        response = node.parts.servers[0]._connection_context.dispatch(context, request)
         if isinstance(response, asyncio.Future):
             response = await response
     except ApiError as error:

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from raftkafka.broker.shares import letters, reading
+from raftkafka.broker.shares import dead_letters, reading
 from raftkafka.broker.shares.fetching import ShareFetching
 from raftkafka.client import Producer
 from tests.integration.share_members import REJECT, RELEASE
@@ -47,12 +47,12 @@ async def test_a_backlog_in_several_segments_satisfies_min_bytes(queue, monkeypa
 
 async def test_dead_letters_unfold_few_more_batches_than_they_send(queue, monkeypatch):
     await queue.cluster.create_topic("dlq.jobs", configs=TAKES_LETTERS)
-    values = [b"%d" % each * letters.STEP_BYTES for each in range(10)]
+    values = [b"%d" % each * dead_letters.STEP_BYTES for each in range(10)]
     async with Producer(queue.cluster.bootstrap, compression_type="zstd") as producer:
         for value in values:
             await producer.send("jobs", value)
     a = await queue.worker("a", EARLIEST | LETTERS)
-    decoded, decode = [], letters.decode_records
+    decoded, decode = [], dead_letters.decode_records
 
     def counted(records, position, **options):
         decoded.append(position)
@@ -61,7 +61,7 @@ async def test_dead_letters_unfold_few_more_batches_than_they_send(queue, monkey
     async def is_done():
         return await offsets(a) == [(10, 0)]
 
-    monkeypatch.setattr(letters, "decode_records", counted)
+    monkeypatch.setattr(dead_letters, "decode_records", counted)
     await a.fetch()
     await a.ack((0, 9, REJECT))
     await eventually(is_done, "the letters are written")

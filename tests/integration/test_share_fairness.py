@@ -44,7 +44,7 @@ async def test_one_job_of_a_large_batch_travels_alone(queue):
     while await worker.fetch(max_records=7, acquire_mode=RECORD_LIMIT):
         pass
     assert worker.values == dict(enumerate(values[1:], 1))
-    assert queue.parts.shares.table.surroundings.open_batches.size_bytes == 0
+    assert queue.parts.shares.table.context.open_batches.size_bytes == 0
 
 
 async def test_a_member_that_holds_a_suspect_gets_nothing_else(queue):

@@ -61,7 +61,7 @@ async def tidy(queue: Queue) -> None:
 
 
 def lost(queue: Queue) -> dict[str, int]:
-    counts = queue.parts.shares.table.surroundings.outcomes
+    counts = queue.parts.shares.table.context.outcomes
     return {name: counts[name] for name in ("given_up", "expired", "compacted") if counts[name]}
 
 
@@ -302,12 +302,12 @@ async def test_a_new_leader_notices_the_losses_of_a_group_that_another_node_coor
             nodes = [each.node.parts.shares for each in cluster._of_nodes._running.values()]
             for each in nodes:
                 await each.tidy()
-            return sum(each.table.surroundings.outcomes["expired"] for each in nodes) == count
+            return sum(each.table.context.outcomes["expired"] for each in nodes) == count
 
         await eventually(lambda: have_expired(3), "each leader has counted one record")
         (coordinator,) = [each.coordinator for each in await admin.describe_share_groups(["g"])]
         victim = coordinator % 3 + 1
-        forgotten = cluster._of_nodes._running[victim].node.parts.shares.table.surroundings.outcomes["expired"]
+        forgotten = cluster._of_nodes._running[victim].node.parts.shares.table.context.outcomes["expired"]
         await cluster.kill(victim)
         await cluster.restart(victim)
         await admin.delete_records(dict.fromkeys(places, 2))

@@ -12,8 +12,8 @@ from dataclasses import replace
 from typing import Any
 
 from raftkafka.adapters.peers import patient_timeout
+from raftkafka.adapters.raft.allowances import Allowances
 from raftkafka.adapters.raft.core import RaftCore
-from raftkafka.adapters.raft.patience import Patience
 from raftkafka.adapters.raft.stall_allowance import StallAllowance
 from raftkafka.broker.controller.heartbeats import Heartbeats
 from raftkafka.broker.coordinators.log import CoordinatorLog
@@ -513,7 +513,7 @@ def take_slow_for_dead() -> Iterator[None]:
     """Timeouts do not back off, and a node counts its own stalls as the silence of its peers."""
     with (
         _replaced(StallAllowance, "slack_s", lambda _: lambda self, now: 0.0),
-        _replaced(Patience, "take_missed_s", lambda _: lambda self, now: 0.0),
+        _replaced(Allowances, "take_missed_s", lambda _: lambda self, now: 0.0),
         _replaced(patient_timeout, "LATE_S", lambda _: float("inf")),
     ):
         yield

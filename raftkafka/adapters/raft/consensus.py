@@ -14,6 +14,7 @@ from functools import partial
 from random import Random
 from typing import Final
 
+from raftkafka.adapters.raft.allowances import Allowances
 from raftkafka.adapters.raft.core import RaftCore
 from raftkafka.adapters.raft.directory import WITHOUT_VOTE_FILE, is_repaired, load_directory_id
 from raftkafka.adapters.raft.history_guard import HistoryGuard
@@ -22,7 +23,6 @@ from raftkafka.adapters.raft.messages import COMMAND_MAX_BYTES, Message, PreVote
 from raftkafka.adapters.raft.moves import Moves
 from raftkafka.adapters.raft.network import Network
 from raftkafka.adapters.raft.parts import Parts, RaftContext
-from raftkafka.adapters.raft.patience import Patience
 from raftkafka.adapters.raft.proposals import Proposals
 from raftkafka.adapters.raft.pysyncobj_fixes import Fixes
 from raftkafka.adapters.raft.transfer import CHUNK_BYTES
@@ -96,13 +96,13 @@ class RaftConsensus:
         self.directory = directory
         self._probe = probe
         self._on_fatal = on_fatal
-        self._patience = Patience(stall_min_s=settings.election_timeout_min_ms / 2000)
+        self._allowances = Allowances(stall_min_s=settings.election_timeout_min_ms / 2000)
         self.new_network = partial(
             Network,
             node_id=node_id,
             cluster_secret=cluster_secret,
             random=random,
-            patience=self._patience,
+            allowances=self._allowances,
             heartbeat_s=settings.raft_heartbeat_ms / 1000,
             tls=tls,
         )
@@ -133,7 +133,7 @@ class RaftConsensus:
             random=random,
             network=self._network,
             guard=self._guard,
-            patience=self._patience,
+            allowances=self._allowances,
             fixes=fixes if fixes is not None else Fixes(),
             append_batch_bytes=append_batch_bytes,
             snapshot_chunk_bytes=snapshot_chunk_bytes,
@@ -351,7 +351,7 @@ class RaftConsensus:
 
     def _with_slack(self, timeout_s: float) -> float:
         """A commit takes a round trip, and a sync on the way."""
-        return timeout_s + 2 * self._patience.majority_slack_s(self._quorum.others, self._loop.time())
+        return timeout_s + 2 * self._allowances.majority_slack_s(self._quorum.others, self._loop.time())
 
     async def _submit(self, payload: bytes, kind: int, timeout_s: float) -> object:
         parts = self._parts
@@ -520,7 +520,7 @@ class RaftConsensus:
     def slack_s(self, node_id: NodeId | None = None) -> float:
         """See `ports.consensus`."""
         now = asyncio.get_running_loop().time()
-        return self._patience.largest_slack_s(now) if node_id is None else self._patience.slack_s(node_id, now)
+        return self._allowances.largest_slack_s(now) if node_id is None else self._allowances.slack_s(node_id, now)
 
     def voters(self) -> tuple[VoterState, ...]:
         """All voters, sorted by id. The match indexes of other voters are known only on the leader."""

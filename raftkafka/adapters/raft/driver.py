@@ -14,9 +14,9 @@ import math
 from collections.abc import Callable
 from typing import Final
 
+from raftkafka.adapters.raft.allowances import Allowances
 from raftkafka.adapters.raft.core import RaftCore
 from raftkafka.adapters.raft.journal import Journal
-from raftkafka.adapters.raft.patience import Patience
 from raftkafka.adapters.raft.prevote import PreVote
 from raftkafka.adapters.raft.transport import RaftTransport
 from raftkafka.adapters.raft.voters import Quorum
@@ -48,7 +48,7 @@ class Driver:
         journal_hangs: Callable[[], bool],
         pre_vote: PreVote | None,
         quorum: Quorum,
-        patience: Patience,
+        allowances: Allowances,
         after_turn: Callable[[], None],
         on_failure: Callable[[BaseException], None],
     ) -> None:
@@ -58,7 +58,7 @@ class Driver:
         self._journal_hangs = journal_hangs
         self._pre_vote = pre_vote
         self._quorum = quorum
-        self._patience = patience
+        self._allowances = allowances
         self._after_turn = after_turn
         self._on_failure = on_failure
         self._loop = asyncio.get_running_loop()
@@ -77,7 +77,7 @@ class Driver:
 
     def stop(self) -> None:
         self._running = False
-        self._patience.sleep_until(math.inf)
+        self._allowances.sleep_until(math.inf)
         if self._timer is not None:
             self._timer.cancel()
 
@@ -105,7 +105,7 @@ class Driver:
                 return
             self._timer.cancel()
         self._timer_at = at
-        self._patience.sleep_until(at)
+        self._allowances.sleep_until(at)
         self._timer = self._loop.call_at(at, self._on_timer)
 
     def _turn(self) -> None:
@@ -126,21 +126,21 @@ class Driver:
 
     def _back_off(self) -> None:
         """Note this node's stalls and failed elections, and adjust the timeouts (ADR 38)."""
-        core, patience, now = self._core, self._patience, self._loop.time()
-        if missed_s := patience.take_missed_s(now):
+        core, allowances, now = self._core, self._allowances, self._loop.time()
+        if missed_s := allowances.take_missed_s(now):
             core.excuse_silence(missed_s)
         if core.term != self._term:
             if self._leaderless_since is not None:
                 # Without a majority a term lasts until one returns, which says nothing about speed.
-                patience.election_failed(min(now - self._leaderless_since, core.next_election_timeout()), now)
+                allowances.election_failed(min(now - self._leaderless_since, core.next_election_timeout()), now)
             self._term, self._leaderless_since = core.term, now
         leader = core.leader_id()
         if leader is not None:
             self._leaderless_since = None
         if leader is None or core.is_leader:
-            core.use_slack(patience.majority_slack_s(self._quorum.others, now))
+            core.use_slack(allowances.majority_slack_s(self._quorum.others, now))
         else:
-            core.use_slack(patience.slack_s(leader, now))
+            core.use_slack(allowances.slack_s(leader, now))
 
     def _is_overtaken(self) -> bool:
         """Whether a majority has stored more than this leader. Otherwise no other voter could be elected, and the

@@ -21,10 +21,10 @@ from ssl import SSLContext, SSLError
 from typing import Final, cast
 
 from raftkafka.adapters.raft.address_check import answers
+from raftkafka.adapters.raft.allowances import Allowances
 from raftkafka.adapters.raft.complaints import Complaints
 from raftkafka.adapters.raft.link import Link
 from raftkafka.adapters.raft.messages import Answer, AppendEntries, Message, decode, encode
-from raftkafka.adapters.raft.patience import Patience
 from raftkafka.broker.access.audit import Refusals, visitor
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
@@ -51,7 +51,7 @@ _log = logging.getLogger("raftkafka.raft")
 
 CONNECT_TIMEOUT_S: Final = 1.0
 REDIALS: Final = Backoff(first_s=0.02, max_s=0.2)
-PATIENCE_S: Final = 1.0
+PEER_DIAL_WAIT_S: Final = 1.0
 """The minimum time to wait for a peer that is expected to dial."""
 KEEPALIVE_S: Final = 0.5
 TLS_TIMEOUT_S: Final = 3.0
@@ -76,11 +76,11 @@ class Network:
         random: Random,
         on_message: Callable[[NodeId, Message], None],
         on_peer: Callable[[NodeId, bool], None],
-        patience: Patience,
+        allowances: Allowances,
         heartbeat_s: float,
         tls: Tls | None = None,
     ) -> None:
-        self._patience = patience
+        self._allowances = allowances
         self._heartbeat_s = heartbeat_s
         self._node_id = node_id
         self._tls = tls
@@ -203,10 +203,10 @@ class Network:
         old = self._links.pop(peer, None)
         if old is not None:
             old.abort()
-            self._patience.left(peer)
+            self._allowances.left(peer)
             self._on_peer(peer, False)
         self._links[peer] = link
-        self._patience.heard(peer, link.heard_at, next_within_s=KEEPALIVE_S)
+        self._allowances.heard(peer, link.heard_at, next_within_s=KEEPALIVE_S)
         _log.info("connected to node %d", peer)
         self._on_peer(peer, True)
         return True
@@ -216,7 +216,7 @@ class Network:
             return
         message = decode(frame) if frame else None
         is_beat = isinstance(message, AppendEntries | Answer)
-        self._patience.heard(link.peer, link.heard_at, next_within_s=self._heartbeat_s if is_beat else KEEPALIVE_S)
+        self._allowances.heard(link.peer, link.heard_at, next_within_s=self._heartbeat_s if is_beat else KEEPALIVE_S)
         if message is not None:
             self._on_message(link.peer, message)
 
@@ -225,7 +225,7 @@ class Network:
         if link.peer is not None and self._links.get(link.peer) is link:
             del self._links[link.peer]
             if not link.timed_out:
-                self._patience.left(link.peer)
+                self._allowances.left(link.peer)
             if self._open:
                 _log.info("lost the connection to node %d", link.peer)
                 self._on_peer(link.peer, False)
@@ -240,7 +240,7 @@ class Network:
             NodeAuthServer(secret=self._secret, node_id=self._node_id, nonce=self._nonce(), identity=self._identity()),
             self._complaints,
             self._audit,
-            slack_s=self._patience.largest_slack_s(asyncio.get_running_loop().time()),
+            slack_s=self._allowances.largest_slack_s(asyncio.get_running_loop().time()),
         )
         self._strangers.add(link)
         return link
@@ -290,7 +290,7 @@ class Network:
                 await runner.idle(asyncio.wait([link.closed]))
                 continue
             if patient:
-                await runner.pause(PATIENCE_S * self._random.uniform(1, 2))
+                await runner.pause(PEER_DIAL_WAIT_S * self._random.uniform(1, 2))
                 if voter.node_id in self._links:
                     continue
             try:
@@ -321,7 +321,7 @@ class Network:
         return link
 
     def _slack_s(self, peer: NodeId) -> float:
-        return self._patience.slack_s(peer, asyncio.get_running_loop().time())
+        return self._allowances.slack_s(peer, asyncio.get_running_loop().time())
 
     def _watch(self, due: float) -> None:
         loop = asyncio.get_running_loop()

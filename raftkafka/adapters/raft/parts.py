@@ -12,13 +12,13 @@ from random import Random
 from typing import Final
 
 from raftkafka.adapters.raft import pysyncobj_fixes as faults
+from raftkafka.adapters.raft.allowances import Allowances
 from raftkafka.adapters.raft.core import RaftCore
 from raftkafka.adapters.raft.driver import Driver
 from raftkafka.adapters.raft.history_guard import HistoryGuard
 from raftkafka.adapters.raft.journal import Journal
 from raftkafka.adapters.raft.library import COMMAND_REGULAR, SyncObjConf
 from raftkafka.adapters.raft.network import Network
-from raftkafka.adapters.raft.patience import Patience
 from raftkafka.adapters.raft.prevote import PreVote
 from raftkafka.adapters.raft.proposals import PROPOSALS_MAX
 from raftkafka.adapters.raft.pysyncobj_fixes import Fixes
@@ -55,7 +55,7 @@ class RaftContext:
     random: Random
     network: Network
     guard: HistoryGuard
-    patience: Patience
+    allowances: Allowances
     fixes: Fixes
     append_batch_bytes: int
     snapshot_chunk_bytes: int
@@ -190,7 +190,7 @@ class Parts:
             journal_hangs=journal_hangs,
             pre_vote=pre_vote if given.fixes.pre_vote else None,
             quorum=given.quorum,
-            patience=given.patience,
+            allowances=given.allowances,
             after_turn=given.after_turn,
             on_failure=on_failure,
         )

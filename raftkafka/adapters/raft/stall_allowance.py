@@ -20,7 +20,10 @@ HOLD_S: Final = 10.0
 
 
 class StallAllowance:
-    """The slack for one node. Stalls below `stall_min_s` are ordinary jitter."""
+    """The allowance for one node's stalls: the slack, in seconds, that is added to its timeouts.
+
+    Stalls below `stall_min_s` are ordinary jitter.
+    """
 
     def __init__(self, *, stall_min_s: float) -> None:
         self._stall_min_s = stall_min_s

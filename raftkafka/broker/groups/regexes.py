@@ -1,7 +1,7 @@
 """Compiles the regex of a subscription with RE2, at a cost that the event loop can afford. Layer 3.
 
 A call of RE2 cannot pause, and a short regex can keep it busy for long: `\\pL` has a thousand instructions, and nested
-options compile in quadratic time. So one pass with marks first rewrites the regex for topic names, which are ASCII, and
+options compile in quadratic time. So one pass with yield points first rewrites the regex for topic names, which are ASCII, and
 adds up its cost. Invariant: RE2 gets only single character classes and regexes within `COST_MAX`.
 
 The syntax is that of RE2/J, which Kafka uses.

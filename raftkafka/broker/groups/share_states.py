@@ -56,7 +56,7 @@ class ShareStateKeeper:
     ) -> list[ShareStateResult] | asyncio.Future[list[ShareStateResult]]:
         """May pause."""
         parts, results, position = self._parts, [], 0
-        # One change can take milliseconds to apply, so even a few rows need marks.
+        # One change can take milliseconds to apply, so even a few rows need yield points.
         for row in sliced(rows):
             try:
                 group, membership = self._groups.changeable(row.group_id)

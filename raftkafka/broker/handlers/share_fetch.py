@@ -83,7 +83,7 @@ class ShareFetchHandler:
             session=session,
             acknowledged=acknowledged,
             reservation=self._memory.reservation(context),
-            takes_suspects=partial(self._takes_suspects, session, self._table.surroundings.clock.now_ms()),
+            takes_suspects=partial(self._takes_suspects, session, self._table.context.clock.now_ms()),
         )
         return fetching.start()
 
@@ -105,7 +105,7 @@ class ShareFetchHandler:
             return self._sessions.resume(request.group_id, request.member_id, request.session_epoch)
         if any(each.acknowledgements for each in request.partitions):
             raise ApiError(_INVALID, "The first request of a share session cannot have acknowledgements.")
-        limit = self._table.surroundings.settings_of(request.group_id).max_share_sessions
+        limit = self._table.context.settings_of(request.group_id).max_share_sessions
         return self._sessions.open(request.group_id, request.member_id, context, limit)
 
     def acknowledge(
@@ -138,7 +138,7 @@ class ShareFetchHandler:
                     current_leader_epoch=epoch,
                 )
             )
-        lock_ms = self._table.surroundings.settings_of(group_id).record_lock_duration_ms
+        lock_ms = self._table.context.settings_of(group_id).record_lock_duration_ms
         return ShareAcknowledgeResponse(lock_timeout_ms=lock_ms, partitions=tuple(rows))
 
     def _check(self, request: ShareFetch | ShareAcknowledge) -> None:

@@ -36,7 +36,7 @@ _WAITS: Final[dict[type[Any], str]] = {
 
 
 class TracedDispatch:
-    """Implements `listeners.clients.surroundings.Dispatch`. `topic_name` gives the name of a topic, None for an unknown one."""
+    """Implements `listeners.clients.context.Dispatch`. `topic_name` gives the name of a topic, None for an unknown one."""
 
     def __init__(
         self,

@@ -85,7 +85,7 @@ class Acknowledging:
                     raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The group does not read this partition here.")
                 if (deliveries := share.stored.deliveries) is None:
                     raise ApiError(ErrorCode.INVALID_RECORD_STATE, "The member holds no record of this partition.")
-                ended += deliveries.acknowledge(session.member_id, batches, share.settings, table.surroundings.now_s())
+                ended += deliveries.acknowledge(session.member_id, batches, share.settings, table.context.now_s())
             except ApiError as error:
                 self.verdicts[key] = error.code, error.message
                 continue
@@ -93,7 +93,7 @@ class Acknowledging:
                 self.unstored.append(share)
                 share.changed()
         if ended:
-            now_s = table.surroundings.loop_time()
+            now_s = table.context.loop_time()
             self.unstored[0].pace.note(ended, session.working_since_s, now_s)
             session.working_since_s = now_s
             if session.suspect is not None and session.tour is not None:

@@ -65,7 +65,7 @@ class ShareDescriptions:
             shares |= {share.partition.topic_partition: (share, code) for share, code in outcomes.items()}
             left = [each.partition.topic_partition for each in opened if each.stored.is_loaded and each.stored.error]
         if request.include_account:
-            await measure([share for share, _ in shares.values()], self._table.surroundings.clock, within_s=MEASURE_S)
+            await measure([share for share, _ in shares.values()], self._table.context.clock, within_s=MEASURE_S)
         rows = await in_slices(self._rows, keys, shares, request.include_account)
         return DescribeSharePartitionsResponse(partitions=rows)
 
@@ -111,7 +111,7 @@ class ShareDescriptions:
         )
         if share is None or (deliveries := share.ready()) is None:
             return row
-        now_s = self._table.surroundings.now_s()
+        now_s = self._table.context.now_s()
         spans = [(s.first, s.last, s.state, s.deliveries, s.holder, s.due_s) for s in deliveries.spans]
         row = replace(
             row,
@@ -135,7 +135,7 @@ class ShareDescriptions:
     def _with_account(self, row: DescribedSharePartition, share: SharePartition) -> DescribedSharePartition:
         if (deliveries := share.stored.deliveries) is None:
             return row
-        now_ms = self._table.surroundings.clock.now_ms()
+        now_ms = self._table.context.clock.now_ms()
         given_up, expired, last_ms = deliveries.losses_at(now_ms)
         return replace(row, given_up=given_up, expired=expired, last_loss_ms=last_ms, waiting_ms=age_ms(share, now_ms))
 

@@ -81,12 +81,12 @@ class ShareFetching:
         self._session = session
         self._acknowledged = acknowledged
         self._written = set(acknowledged.unstored)
-        self._reader = ShareReader(request, reservation, table.surroundings, takes_suspects)
+        self._reader = ShareReader(request, reservation, table.context, takes_suspects)
         self._loop = asyncio.get_running_loop()
         self._deadline = self._loop.time() + (
             min(WAIT_MAX_S, request.max_wait_ms / 1000) if request.max_records > 0 else 0
         )
-        self._lock_ms = table.surroundings.settings_of(request.group_id).record_lock_duration_ms
+        self._lock_ms = table.context.settings_of(request.group_id).record_lock_duration_ms
         self._errors: dict[TopicIdPartition, Verdict] = {}
         self._opened: list[SharePartition] = []
         """New in the session. A reset may have voided their states, so they are checked even if they have no records."""

@@ -62,12 +62,12 @@ class ShareReader:
         self,
         request: ShareFetch,
         reservation: Reservation,
-        surroundings: ShareContext,
+        context: ShareContext,
         takes_suspects: Callable[[], bool],
     ) -> None:
         self._takes_suspects = takes_suspects
         self._request = request
-        self._surroundings = surroundings
+        self._context = context
         self._max_bytes = max(1, min(request.max_bytes, ON_LOOP_BYTES))
         self._left_records = request.max_records
         self.reservation = reservation
@@ -147,7 +147,7 @@ class ShareReader:
 
     def _choose_size(self, share: SharePartition, settings: ShareGroupSettings, waiting: int) -> int:
         """Limit the fetch to the member's portion. Returns how many records it may add to finish a batch."""
-        portion = share.pace.portion(waiting, share.sessions, settings, self._surroundings.loop_time())
+        portion = share.pace.portion(waiting, share.sessions, settings, self._context.loop_time())
         if portion is None or portion >= self._request.max_records:
             return spare_for(self._request.max_records)
         self._left_records = min(self._left_records, portion)
@@ -155,7 +155,7 @@ class ShareReader:
 
     def _acquire(self, taken: Taken, batches: Batches) -> None:
         share, delivery = taken.share, taken.delivery
-        deliveries, settings, now_s = share.stored.deliveries, share.settings, self._surroundings.now_s()
+        deliveries, settings, now_s = share.stored.deliveries, share.settings, self._context.now_s()
         assert deliveries is not None
         left, begin = delivery.left, batches.stretches[0][0].start
         for offsets, has_records in batches.stretches:
@@ -168,7 +168,7 @@ class ShareReader:
         if added:
             if not taken.pieces:
                 self.taken.append(taken)
-            pieces = batches.containing(added, partial(self._surroundings.open_batches.excerpt, share))
+            pieces = batches.containing(added, partial(self._context.open_batches.excerpt, share))
             taken.pieces += pieces
             self.size_bytes += sum(map(len, pieces))
 
@@ -184,7 +184,7 @@ class ShareReader:
                 return result
         reservation.take(self._max_bytes)
         room = min(reservation.size_bytes, self._max_bytes) - self.size_bytes
-        known = self._surroundings.open_batches.at(share, offset)
+        known = self._context.open_batches.at(share, offset)
         known = None if known is not None and is_remote and known.header.is_transactional else known
         if known is not None and len(known.batch) <= room and known.header.next_offset <= end:
             first, following = Offset(known.header.base_offset), Offset(known.header.next_offset)

@@ -13,8 +13,8 @@ from typing import Final, NamedTuple
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.shares.dead_letters import keeps_redrive_progress
 from raftkafka.broker.shares.descriptions import ShareDescriptions
-from raftkafka.broker.shares.letters import keeps_redrive_progress
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.share_state import DescribedSharePartition
 from raftkafka.model.ids import GroupId, TopicIdPartition

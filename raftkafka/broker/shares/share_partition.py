@@ -67,7 +67,7 @@ class ShareContext:
     clock: Clock
     timers: Timers[str]
     settings_of: Callable[[GroupId], ShareGroupSettings]
-    write_letters: Callable[[SharePartition], Coroutine[Any, Any, None]]
+    write_dead_letters: Callable[[SharePartition], Coroutine[Any, Any, None]]
     loop_time: Callable[[], float]
     counts: Outcomes
     skew_s: float = 0.0
@@ -97,23 +97,23 @@ class SharePartition:
     """
 
     def __init__(
-        self, group_id: GroupId, partition: Partition, surroundings: ShareContext, *, is_queue: bool = True
+        self, group_id: GroupId, partition: Partition, context: ShareContext, *, is_queue: bool = True
     ) -> None:
         self.group_id = group_id
         self.partition = partition
         self.name = name_of(group_id, partition)
         self.stored = AccountedDeliveries(
-            *(group_id, partition, surroundings.link, self._loaded_or_closed),
-            counts=surroundings.counts,
-            clock=surroundings.clock,
+            *(group_id, partition, context.link, self._loaded_or_closed),
+            counts=context.counts,
+            clock=context.clock,
         )
         self.oldest: Oldest | None = None
         self.sessions = 0
-        self.pace = surroundings.paces.setdefault(group_id, Pace())
-        self.used_at_s = surroundings.now_s()
+        self.pace = context.paces.setdefault(group_id, Pace())
+        self.used_at_s = context.now_s()
         self.record_bytes, self.batch_bytes = 1_000.0, 0
         """The recent sizes of a record and a batch, by which a read is sized."""
-        self._surroundings = surroundings
+        self._context = context
         self._expiry = Loss.DELETED if is_queue else None
         self._asleep: dict[Sleeper, None] = {}
         self._dead_letters: asyncio.Task[None] | None = None
@@ -122,7 +122,7 @@ class SharePartition:
 
     @property
     def settings(self) -> ShareGroupSettings:
-        return self._surroundings.settings_of(self.group_id)
+        return self._context.settings_of(self.group_id)
 
     @property
     def obstacle(self) -> str | None:
@@ -130,14 +130,14 @@ class SharePartition:
         if self._dead_letters is None or self._dead_letters.done():
             return None
         for symptom in (Symptom.ERROR, Symptom.EXCEPTION):
-            problem = self._surroundings.problems.get(self._problem_key(symptom))
+            problem = self._context.problems.get(self._problem_key(symptom))
             if problem is not None:
                 return problem.causes[0]
         return None
 
     def dead_letters_written(self) -> None:
         """An exception would otherwise remain the obstacle until it expires."""
-        self._surroundings.problems.solve(self._problem_key(Symptom.EXCEPTION))
+        self._context.problems.solve(self._problem_key(Symptom.EXCEPTION))
 
     def _problem_key(self, symptom: Symptom) -> ProblemKey:
         return ProblemKey(TaskKind.DEAD_LETTERS, self._subject, symptom)
@@ -205,7 +205,7 @@ class SharePartition:
         if settings.auto_offset_reset == "earliest":
             start = partition.earliest_offset
         elif settings.auto_offset_reset != "latest":
-            since_ms = max(0, self._surroundings.clock.now_ms() - reset_age_ms(settings.auto_offset_reset))
+            since_ms = max(0, self._context.clock.now_ms() - reset_age_ms(settings.auto_offset_reset))
             try:
                 found = partition.log.reads.offset_for_timestamp(TimestampMs(since_ms), end=Offset(start))
             except LogChangedError:
@@ -267,19 +267,19 @@ class SharePartition:
         if (deliveries := self.stored.deliveries) is None:
             return
         self.stored.count_outcomes(deliveries, has_members=self.sessions > 0)
-        if self._surroundings.watch is not None and deliveries.watch is None:
-            deliveries.watch = partial(self._surroundings.watch, self)
+        if self._context.watch is not None and deliveries.watch is None:
+            deliveries.watch = partial(self._context.watch, self)
         if deliveries.due_s < inf:
-            self._surroundings.timers.set(self.name, deliveries.due_s - self._surroundings.skew_s)
+            self._context.timers.set(self.name, deliveries.due_s - self._context.skew_s)
         if deliveries.letters_due and (self._dead_letters is None or self._dead_letters.done()):
-            write = partial(self._surroundings.write_letters, self)
+            write = partial(self._context.write_dead_letters, self)
             self._dead_letters = background.start(TaskKind.DEAD_LETTERS, write, of=self._subject)
         self.offer()
 
     def release_all(self, member_id: MemberId, *, is_crash: bool, scatters: bool) -> None:
         """`scatters`: the member's client cannot keep suspects from different brokers apart."""
         if (deliveries := self.stored.deliveries) is not None:
-            settings, now_s = self.settings, self._surroundings.now_s()
+            settings, now_s = self.settings, self._context.now_s()
             part = crc32(f"{member_id}{self.partition}{now_s}".encode()) / (1 << 32) if scatters else 0.0
             pause_s = part * CRASH_PAUSE_MAX * settings.record_lock_duration_ms / 1000
             deliveries.release_all(member_id, settings, now_s, is_crash=is_crash, pause_s=pause_s)
@@ -288,7 +288,7 @@ class SharePartition:
 
     def time_is_up(self) -> None:
         if (deliveries := self.stored.deliveries) is not None:
-            deliveries.expire(self.settings, now_s := self._surroundings.now_s())
+            deliveries.expire(self.settings, now_s := self._context.now_s())
             deliveries.due_s = max(deliveries.due_s, now_s + SCAN_GAP_S * len(deliveries.spans))
             self.stored.store_changes()
             self.changed()
@@ -298,7 +298,7 @@ class SharePartition:
             self.changed()
             return
         self.partition.waiting_fetches.leave(self)
-        self._surroundings.open_batches.drop(self)
+        self._context.open_batches.drop(self)
         for task in filter(None, (self._dead_letters, self._search)):
             task.cancel()
         asleep, self._asleep = self._asleep, {}

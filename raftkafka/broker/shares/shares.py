@@ -43,5 +43,5 @@ class Shares:
         if left := await self.reminders.send(within_s=STEP_MAX_S):
             _log.warning("%d share groups must wait for the next check of their unfinished records", left)
         runner.progressed()
-        if left := await measure(self.table, self.table.surroundings.clock, within_s=STEP_MAX_S):
+        if left := await measure(self.table, self.table.context.clock, within_s=STEP_MAX_S):
             _log.warning("the age of the oldest waiting record is outdated in %d share-partitions", left)

@@ -22,10 +22,10 @@ from raftkafka.share import snapshot
 
 def share_statistics(shares: Shares, replicas: ReplicaTable) -> probe.ShareStatistics:
     """May pause."""
-    counts = shares.table.surroundings.counts.by_group
+    counts = shares.table.context.counts.by_group
     blocked: Counter[GroupId] = Counter()
     ages_ms: Counter[GroupId] = Counter()
-    loaded, now_ms = 0, shares.table.surroundings.clock.now_ms()
+    loaded, now_ms = 0, shares.table.context.clock.now_ms()
     for share in sliced(shares.table):
         if (deliveries := share.stored.deliveries) is not None:
             loaded += 1

@@ -16,7 +16,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.shares.letters import DeadLetters, keeps_redrive_progress
+from raftkafka.broker.shares.dead_letters import DeadLetters, keeps_redrive_progress
 from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.share_partition import ShareContext, SharePartition, name_of
 from raftkafka.broker.shares.state_exchange import StateLink
@@ -41,7 +41,7 @@ class ShareTable:
         replicas: ReplicaTable,
         groups: GroupCoordinator,
         link: StateLink,
-        letters: DeadLetters,
+        dead_letters: DeadLetters,
         clock: Clock,
     ) -> None:
         self._store = store
@@ -49,12 +49,12 @@ class ShareTable:
         self._by_name: dict[str, SharePartition] = {}
         self._rounds = 0
         self._configs = store.image.group_configs
-        self.surroundings = ShareContext(
+        self.context = ShareContext(
             link=link,
             clock=clock,
             timers=Timers(self._time_is_up),
             settings_of=lambda group_id: groups.parts.configs.share_of(store.image, group_id),
-            write_letters=letters.write_all,
+            write_dead_letters=dead_letters.write_all,
             loop_time=asyncio.get_running_loop().time,
             counts=Outcomes(),
         )
@@ -84,14 +84,14 @@ class ShareTable:
         share = self.find(group_id, partition)
         if share is None:
             is_queue = not keeps_redrive_progress(self._store.image, group_id, key.topic_id)
-            share = SharePartition(group_id, partition, self.surroundings, is_queue=is_queue)
+            share = SharePartition(group_id, partition, self.context, is_queue=is_queue)
             self._by_name[share.name] = share
-        share.used_at_s = self.surroundings.now_s()
+        share.used_at_s = self.context.now_s()
         return share
 
     def advance(self, seconds: float) -> None:
         """For a test cluster: let this much time pass for locks and back-offs."""
-        self.surroundings.skew_s += seconds
+        self.context.skew_s += seconds
         for share in self:
             share.time_is_up()
 
@@ -102,13 +102,13 @@ class ShareTable:
             share.ready()
             share.offer()
             if share.has_backlog or share.sessions:
-                share.used_at_s = self.surroundings.now_s()
-            elif share.is_idle and share.used_at_s + IDLE_S < self.surroundings.now_s():
+                share.used_at_s = self.context.now_s()
+            elif share.is_idle and share.used_at_s + IDLE_S < self.context.now_s():
                 share.stored.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
             if not share.stored.is_open() and self._by_name.get(share.name) is share:
                 del self._by_name[share.name]
-        self.surroundings.counts.tidy({share.group_id for share in self._by_name.values()}, self.surroundings.now_s())
-        self.surroundings.counts.log.flush()
+        self.context.counts.tidy({share.group_id for share in self._by_name.values()}, self.context.now_s())
+        self.context.counts.log.flush()
         self._check_claims()
 
     def _check_claims(self) -> None:
@@ -128,9 +128,9 @@ class ShareTable:
                 stored.sync(partial(_after_check, shares))
 
     def stop(self) -> None:
-        self.surroundings.timers.stop()
-        self.surroundings.link.stop()
-        self.surroundings.counts.log.flush()
+        self.context.timers.stop()
+        self.context.link.stop()
+        self.context.counts.log.flush()
         for share in self:
             share.stored.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
 

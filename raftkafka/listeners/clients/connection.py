@@ -71,23 +71,23 @@ class ServerConnection(asyncio.BufferedProtocol):
         "_waits",
     )  # fmt: skip
 
-    def __init__(self, surroundings: ConnectionContext) -> None:
-        settings = surroundings.settings
-        self._shared = surroundings
+    def __init__(self, shared: ConnectionContext) -> None:
+        settings = shared.settings
+        self._shared = shared
         self._loop = asyncio.get_running_loop()
-        self._busy_poll = surroundings.busy_poll
-        self._reads = surroundings.budgets.reads
+        self._busy_poll = shared.busy_poll
+        self._reads = shared.budgets.reads
         self._read_ahead_bytes = min(LIGHT_BYTES, settings.receive_ring_bytes // 2)
-        self._context = RequestContext(listener=surroundings.listener, client_address="", cut=self.cut)
-        self._complaints = Complaints(surroundings.complaints, self._context)
-        self._buffer = ReceiveBuffer(surroundings.budgets.buffers)
+        self._context = RequestContext(listener=shared.listener, client_address="", cut=self.cut)
+        self._complaints = Complaints(shared.complaints, self._context)
+        self._buffer = ReceiveBuffer(shared.budgets.buffers)
         self._responses = ResponseQueue()
         self._outlet = Outlet(
-            self._responses, unsent_max_bytes=settings.unsent_max_bytes, wake=self.wake, sender=surroundings.sender
+            self._responses, unsent_max_bytes=settings.unsent_max_bytes, wake=self.wake, sender=shared.sender
         )
         self._exchange = Exchange(
             self,
-            surroundings,
+            shared,
             self._context,
             buffer=self._buffer,
             responses=self._responses,

@@ -71,7 +71,7 @@ class BrokerServer:
             settings, budgets.clients, budgets.sockets, overrides=overrides, serves_nodes=serves_nodes
         )
         self._socket = ListeningSocket[ServerConnection](listener=listener, admission=admission, log=_LOG)
-        self._surroundings = ConnectionContext(
+        self._connection_context = ConnectionContext(
             listener=listener.name,
             dispatch=dispatch,
             settings=settings,
@@ -104,7 +104,7 @@ class BrokerServer:
             StartupError: the port is in use, or the address is not ours.
         """
         await self._socket.open(
-            lambda: ServerConnection(self._surroundings),
+            lambda: ServerConnection(self._connection_context),
             tls=self._tls,
             handshake_timeout_s=self._handshake_timeout_s,
             **({} if self._arrivals is None else {"delay_s": self._arrivals.delay_s}),
@@ -122,7 +122,7 @@ class BrokerServer:
     @property
     def held_bytes(self) -> int:
         """The total that connections with large buffers have reported; see `held_bytes.HeldBytes`."""
-        return self._surroundings.budgets.held.total
+        return self._connection_context.budgets.held.total
 
     async def stop(self) -> None:
         """Stop listening, send what is ready, close all connections; returns within about a second."""

@@ -97,10 +97,10 @@ class _Slot:
 class ZooKeeperConnection(asyncio.BufferedProtocol):
     """Implements `ports.zookeeper.ZooKeeperLink`."""
 
-    def __init__(self, surroundings: ConnectionContext) -> None:
-        self._shared = surroundings
+    def __init__(self, shared: ConnectionContext) -> None:
+        self._shared = shared
         self._loop = asyncio.get_running_loop()
-        self._buffer = ReceiveBuffer(surroundings.budgets.buffers)
+        self._buffer = ReceiveBuffer(shared.budgets.buffers)
         self._session = ServerSession()
         self._transport: asyncio.Transport | None = None
         self.host = self._address = ""
@@ -128,7 +128,7 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         self._traffic = Traffic()
         self._last_operation = "NA"
         self._last_xid = self._last_zxid = 0
-        self._established_ms = surroundings.clock.now_ms()
+        self._established_ms = shared.clock.now_ms()
         self._answered_s = self._heard_s
         self.user = ANONYMOUS  # the name in the certificate, until a login completes
         self._login = LoginState(required=False)

@@ -76,7 +76,7 @@ class ZooKeeperServer:
             log=_LOG,
             setting="zookeeper.listener",
         )
-        self._surroundings = ConnectionContext(
+        self._connection_context = ConnectionContext(
             service=service,
             writable=self.writable,
             handshake_timeout_s=limits.handshake_timeout_ms / 1000,
@@ -101,7 +101,7 @@ class ZooKeeperServer:
         """
         self._started_s = asyncio.get_running_loop().time()
         await self._socket.open(
-            lambda: ZooKeeperConnection(self._surroundings),
+            lambda: ZooKeeperConnection(self._connection_context),
             tls=self._tls,
             handshake_timeout_s=self._limits.handshake_timeout_ms / 1000,
         )

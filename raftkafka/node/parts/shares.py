@@ -7,8 +7,8 @@ from collections.abc import Callable
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.shares.calls import Calls
+from raftkafka.broker.shares.dead_letters import DeadLetters
 from raftkafka.broker.shares.descriptions import ShareDescriptions
-from raftkafka.broker.shares.letters import DeadLetters
 from raftkafka.broker.shares.reminders import Reminders
 from raftkafka.broker.shares.sessions import Sessions
 from raftkafka.broker.shares.shares import Shares
@@ -22,7 +22,7 @@ def build_shares(
     given: Given, *, raft: Raft, replicas: ReplicaTable, groups: GroupCoordinator, has_lease: Callable[[], bool]
 ) -> Shares:
     node_id, store = given.settings.node_id, given.store
-    letters = DeadLetters(
+    dead_letters = DeadLetters(
         node_id=node_id,
         store=store,
         replicas=replicas,
@@ -32,9 +32,11 @@ def build_shares(
         has_lease=has_lease,
     )
     link = StateLink(node_id=node_id, store=store, groups=groups, peers=raft.peers)
-    table = ShareTable(store=store, replicas=replicas, groups=groups, link=link, letters=letters, clock=given.clock)
+    table = ShareTable(
+        store=store, replicas=replicas, groups=groups, link=link, dead_letters=dead_letters, clock=given.clock
+    )
     descriptions = ShareDescriptions(node_id=node_id, store=store, peers=raft.peers, table=table)
-    sessions = Sessions(table.surroundings.loop_time)
+    sessions = Sessions(table.context.loop_time)
     return Shares(
         table=table,
         sessions=sessions,

@@ -8,7 +8,7 @@ from typing import Any
 
 from raftkafka.broker.shares.acknowledging import Acknowledging
 from raftkafka.broker.shares.batches import Batches
-from raftkafka.broker.shares.letters import DeadLetters
+from raftkafka.broker.shares.dead_letters import DeadLetters
 from raftkafka.broker.shares.sessions import Sessions
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.group.share.states import ShareStates

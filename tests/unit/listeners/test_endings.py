@@ -120,7 +120,7 @@ async def test_a_request_that_waits_for_its_response_keeps_no_buffer(serve, unti
     server = await serve(lambda context, request: seen.append(request) or Pending(), tls=tls)
     await visit(server, produce(bytes(900_000)))
     await until(lambda: seen)
-    pool = server._surroundings.budgets.buffers
+    pool = server._connection_context.budgets.buffers
     assert not pool._borrowers
     while pool._spare:
         pool._spare.pop().close()  # raises BufferError while a view exists
@@ -162,7 +162,7 @@ async def test_no_end_needs_the_collector(serve, until, tls, visit, end, monkeyp
         return refuse() if type(request) is Produce else Pending()
 
     server = await serve(dispatch, tls=tls)
-    budgets = server._surroundings.budgets
+    budgets = server._connection_context.budgets
     with collector_off() as cycles, socket.create_connection(("127.0.0.1", server.port)) as silent:
         clients = [await visit(server, each) for each in (Metadata(), Fetch(partitions=()), produce(bytes(300_000)))]
         await asyncio.to_thread(clients[0].sendall, frames(produce(bytes(300_000)))[:-1])

@@ -76,7 +76,7 @@ class Client(NullProbe):
             names=Orders(),
             plain_writes=writes,
         )
-        self.connection = ServerConnection(self.server._surroundings)
+        self.connection = ServerConnection(self.server._connection_context)
         self.connection.connection_made(self)
 
     @classmethod
@@ -105,7 +105,7 @@ class Client(NullProbe):
         connection = self.connection
         while (
             turns().new
-            or (self.server._surroundings.produce_round and self.server._surroundings.produce_round.members)
+            or (self.server._connection_context.produce_round and self.server._connection_context.produce_round.members)
             or connection._job.function is not None
             or connection._exchange._appending is not None
         ):
@@ -338,7 +338,7 @@ async def test_no_reference_is_kept_or_lost():
         before = [*map(sys.getrefcount, counted)]
         for rows in (plain(0), plain(0, 1, 2, 3), plain(0, 99), plain(0, 0), plain(0, 1, 5)):
             with memoryview(bytearray(frame(rows, acks=1))) as view:  # its end raises while a buffer is exported
-                step = client.server._surroundings.produce_round.step
+                step = client.server._connection_context.produce_round.step
                 assert step.begin()
                 client.connection._exchange._shortcut.take(view, 1 << 20, 10, step)
         assert [*map(sys.getrefcount, counted)] == before
@@ -374,7 +374,7 @@ async def test_a_transaction_continues_without_the_dispatch_only_if_nothing_is_t
             node, may_write=lambda context, kind, name: name == "orders" or obstacle != "right"
         )
         if obstacle == "queued":
-            client.server._surroundings.produce_round.step.writes._verifying["billing"] = None
+            client.server._connection_context.produce_round.step.writes._verifying["billing"] = None
         second = {"mixed": in_transaction(1, 1, 8), "not open": in_transaction(2, 0)}.get(
             obstacle, in_transaction(1, 1)
         )

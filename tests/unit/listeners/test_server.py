@@ -62,7 +62,7 @@ async def test_a_connection_that_is_made_after_stop_is_closed(serve):
     await server.stop()
     transport = Mock()
     transport.get_extra_info.return_value = ("127.0.0.1", 4711)
-    ServerConnection(server._surroundings).connection_made(transport)
+    ServerConnection(server._connection_context).connection_made(transport)
     transport.abort.assert_called_once_with()
 
 

@@ -90,7 +90,7 @@ class Wire:
             self.unread = PREFACE
 
     async def connect(self, server):
-        connection = ServerConnection(server._surroundings)
+        connection = ServerConnection(server._connection_context)
         connection.connection_made(self)
         return connection
 

@@ -27,7 +27,7 @@ class Socket:
     def __init__(self, server):
         self.writes, self.is_paused, self.is_closed = [], False, False
         self.session = ClientSession(response_max_bytes=1 << 30)
-        self.connection = ServerConnection(server._surroundings)
+        self.connection = ServerConnection(server._connection_context)
         self.connection.connection_made(self)
         self.receive(PREFACE)
 

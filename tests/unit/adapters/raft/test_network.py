@@ -10,8 +10,8 @@ from random import Random
 import pytest
 import uvloop
 
+from raftkafka.adapters.raft.allowances import Allowances
 from raftkafka.adapters.raft.network import STRANGERS_MAX, Network
-from raftkafka.adapters.raft.patience import Patience
 from raftkafka.model.ids import NodeId
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.wire.node_auth import NodeIdentity
@@ -26,7 +26,7 @@ def network(node_id, secret=b"a secret of some length"):
         random=Random(1),
         on_message=lambda node, message: None,
         on_peer=lambda node, connected: None,
-        patience=Patience(stall_min_s=0.1),
+        allowances=Allowances(stall_min_s=0.1),
         heartbeat_s=0.05,
     )
 

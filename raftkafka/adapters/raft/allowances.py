@@ -1,7 +1,7 @@
-"""Collects the evidence that this node or a peer is slow, and says how much longer to wait for whom (ADR 38).
+"""Collects the evidence that this node or a peer is slow, and says how much longer to wait for each (ADR 38).
 
 Layer 4, pure: times are the loop's clock in seconds. Invariant: silence counts as a stall only once the peer speaks
-again, so a dead, frozen or unreachable node earns no patience.
+again, so a dead, frozen or unreachable node gets no allowance.
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from raftkafka.adapters.raft.stall_allowance import StallAllowance
 from raftkafka.model.ids import NodeId
 
 
-class Patience:
-    """Delays below `stall_min_s` are ordinary jitter."""
+class Allowances:
+    """The stall allowances of this node and of its peers. Delays below `stall_min_s` are ordinary jitter."""
 
     def __init__(self, *, stall_min_s: float) -> None:
         self._stall_min_s = stall_min_s
@@ -61,8 +61,11 @@ class Patience:
     def slack_s(self, peer: NodeId | None, now: float) -> float:
         """The time to add to a timeout for `peer`, or for an unknown node."""
         self._notice_stall(now)
-        backoff = None if peer is None else self._peers.get(peer)
-        return max(self._own.slack_s(now), 0.0 if backoff is None else backoff.slack_s(now))
+        own_s = self._own.slack_s(now)
+        allowance = None if peer is None else self._peers.get(peer)
+        if allowance is None:
+            return own_s
+        return max(own_s, allowance.slack_s(now))
 
     def majority_slack_s(self, voters: Collection[NodeId], now: float) -> float:
         """The time to add to a timeout for the quickest majority. `voters` are the other voters."""

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.adapters.raft.patience import Patience
+from raftkafka.adapters.raft.allowances import Allowances
 from raftkafka.adapters.raft.stall_allowance import FACTOR, HOLD_S, STALL_MAX_S, StallAllowance
 
 
 def after(*stalls_s, running_s=0.1):
-    """A back-off that has seen these stalls, and the time at which the last one ended."""
-    backoff, now = StallAllowance(stall_min_s=0.1), 0.0
+    """An allowance that has seen these stalls, and the time at which the last one ended."""
+    allowance, now = StallAllowance(stall_min_s=0.1), 0.0
     for stall_s in stalls_s:
         now += running_s + stall_s
-        backoff.stalled(stall_s, now)
-    return backoff, now
+        allowance.stalled(stall_s, now)
+    return allowance, now
 
 
 @pytest.mark.parametrize(
@@ -31,32 +31,32 @@ def after(*stalls_s, running_s=0.1):
     ],
 )
 def test_slack(stalls_s, running_s, slack_s):
-    backoff, now = after(*stalls_s, running_s=running_s)
-    assert backoff.slack_s(now) == pytest.approx(slack_s)
+    allowance, now = after(*stalls_s, running_s=running_s)
+    assert allowance.slack_s(now) == pytest.approx(slack_s)
 
 
 def test_it_tightens_when_the_stalls_end():
-    backoff, now = after(1, 1)
-    assert backoff.slack_s(now + HOLD_S + 1.9) == 2
-    assert backoff.slack_s(now + HOLD_S + 2.1) == 0
+    allowance, now = after(1, 1)
+    assert allowance.slack_s(now + HOLD_S + 1.9) == 2
+    assert allowance.slack_s(now + HOLD_S + 2.1) == 0
 
 
 def test_short_stalls_do_not_keep_a_long_slack():
-    backoff, now = after(3, 3, *[0.2] * 100)
-    assert backoff.slack_s(now) == pytest.approx(0.4)
+    allowance, now = after(3, 3, *[0.2] * 100)
+    assert allowance.slack_s(now) == pytest.approx(0.4)
 
 
 def slow_peers(*peers):
-    patience = Patience(stall_min_s=0.1)
+    allowances = Allowances(stall_min_s=0.1)
     for now in (0, 1.5, 3):
         for peer in peers:
-            patience.heard(peer, now, next_within_s=0.5)
-    return patience
+            allowances.heard(peer, now, next_within_s=0.5)
+    return allowances
 
 
 def test_a_slow_peer_earns_no_time_for_the_others():
-    patience = slow_peers(2)
-    assert (patience.slack_s(2, 3), patience.slack_s(3, 3), patience.largest_slack_s(3)) == (2, 0, 2)
+    allowances = slow_peers(2)
+    assert (allowances.slack_s(2, 3), allowances.slack_s(3, 3), allowances.largest_slack_s(3)) == (2, 0, 2)
 
 
 @pytest.mark.parametrize(
@@ -74,17 +74,17 @@ def test_a_majority_is_as_slow_as_its_quickest_members(slow, others, slack_s):
 
 
 def test_restarts_are_no_stalls():
-    patience = Patience(stall_min_s=0.1)
+    allowances = Allowances(stall_min_s=0.1)
     for now in (0, 2, 4):
-        patience.heard(2, now, next_within_s=0.5)
-        patience.left(2)
-    assert patience.slack_s(2, 4) == 0
+        allowances.heard(2, now, next_within_s=0.5)
+        allowances.left(2)
+    assert allowances.slack_s(2, 4) == 0
 
 
 def test_peers_are_not_blamed_for_a_stall_of_this_node():
-    patience = Patience(stall_min_s=0.1)
+    allowances = Allowances(stall_min_s=0.1)
     for now in (0, 1.5):
-        patience.heard(2, now, next_within_s=0.5)
-    patience.sleep_until(1.6)
-    patience.heard(2, 3.6, next_within_s=0.5)
-    assert (patience.take_missed_s(3.6), patience.take_missed_s(3.6), patience.slack_s(2, 3.6)) == (2, 0, 0)
+        allowances.heard(2, now, next_within_s=0.5)
+    allowances.sleep_until(1.6)
+    allowances.heard(2, 3.6, next_within_s=0.5)
+    assert (allowances.take_missed_s(3.6), allowances.take_missed_s(3.6), allowances.slack_s(2, 3.6)) == (2, 0, 0)

@@ -1,7 +1,8 @@
 """Writes the dead letters of share-partitions (KIP-1191).
 
-Layer 3. Invariant (S8): a failed record is stored as such, then its letter is committed, and only then is it archived.
-Whatever keeps a letter from being written, the record waits. A failover may therefore repeat a letter, and loses none.
+Layer 3. Invariant (S8): a failed record is stored as such, then its dead letter is committed, and only then is it
+archived. Whatever keeps a dead letter from being written, the record waits. A failover may therefore repeat a dead
+letter, and loses none.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image, Topic
-from raftkafka.model import dead_letters
+from raftkafka.model import dead_letters as header_names
 from raftkafka.model.api.produce import Produce, ProducePartition, ProducePartitionResponse, ProduceResponse
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.backoff import Backoff
@@ -42,7 +43,7 @@ from raftkafka.share.spans import Span, State
 
 TOPIC_CONFIG: Final = "errors.deadletterqueue.group.enable"
 PURPOSE: Final = "dead letters"
-LETTERS_MAX: Final = 500
+DEAD_LETTERS_MAX: Final = 500
 STEP_BYTES: Final = 256 << 10
 """One step reads about this much of the source, and sends about this much."""
 STEPS_MAX: Final = 32
@@ -58,8 +59,8 @@ _CAUSES: Final = {
 _TOO_LARGE: Final = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE)
 _OWN_HEADERS: Final = 7
 
-_Letter = tuple[int, RecordFields]
-"""With the offset of its record."""
+_DeadLetter = tuple[int, RecordFields]
+"""A dead letter with the offset of its record."""
 
 
 class DeadLetters:
@@ -86,9 +87,9 @@ class DeadLetters:
         self._steps = asyncio.Semaphore(STEPS_MAX)
 
     async def write_all(self, share: SharePartition) -> None:
-        """Returns when no letter is due. The share-partition cancels it when it closes.
+        """Returns when no dead letter is due. The share-partition cancels it when it closes.
 
-        Whatever blocks a letter is the problem of this job, and `SharePartition.obstacle` shows it.
+        Whatever blocks a dead letter is the problem of this job, and `SharePartition.obstacle` shows it.
         """
         deliveries = share.stored.deliveries
         if deliveries is None:
@@ -99,8 +100,8 @@ class DeadLetters:
             goes_on = await runner.retry(attempt, on=(ApiError, PeerUnavailableError), backoff=RETRIES)
 
     async def _write_next(self, share: SharePartition, deliveries: Deliveries) -> bool:
-        """Write some letters and archive their records. Returns False if none is due, or the state is lost."""
-        failed = deliveries.failed()[:LETTERS_MAX]
+        """Write some dead letters and archive their records. Returns False if none is due, or the state is lost."""
+        failed = deliveries.failed()[:DEAD_LETTERS_MAX]
         if not failed or await share.stored.synced() is not ErrorCode.NONE:
             return False
         try:
@@ -127,7 +128,7 @@ class DeadLetters:
         return True
 
     async def _step(self, share: SharePartition, failed: list[Span]) -> int:
-        """Write the letters of the first failed records, and return the offset up to which all have one."""
+        """Write the dead letters of the first failed records, and return the offset up to which all have one."""
         topic = await self._topic(share.settings)
         log, first = share.partition.log, failed[0].first
         records: bytes | memoryview = b""
@@ -137,33 +138,35 @@ class DeadLetters:
             if not len(read.records) and first >= share.partition.high_watermark and first < log.log_end_offset:
                 raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, "the new leader does not serve the record yet")
             records, last = read.records, max(first, read.next_offset - 1)
-        letters = await in_slices(self._letters, share, failed, records, last)
+        dead_letters = await in_slices(self._dead_letters, share, failed, records, last)
         await self._send(
-            topic, PartitionIndex(share.partition.topic_partition.partition % len(topic.partitions)), letters
+            topic, PartitionIndex(share.partition.topic_partition.partition % len(topic.partitions)), dead_letters
         )
         if share.stored.deliveries is not None:
-            share.stored.deliveries.outcomes["dead_letters"] += len(letters)
-        return letters[-1][0]
+            share.stored.deliveries.outcomes["dead_letters"] += len(dead_letters)
+        return dead_letters[-1][0]
 
-    def _letters(
+    def _dead_letters(
         self, share: SharePartition, failed: list[Span], records: bytes | memoryview, last: int
-    ) -> list[_Letter]:
-        """Of the first failed records up to `last`. `records` has those that the log still has."""
+    ) -> list[_DeadLetter]:
+        """The dead letters of the first failed records up to `last`. `records` has those that the log still has."""
         wanted: dict[int, Span] = {}
         for span in failed:
-            count = min(min(span.last, last) - span.first + 1, LETTERS_MAX - len(wanted))
+            count = min(min(span.last, last) - span.first + 1, DEAD_LETTERS_MAX - len(wanted))
             wanted |= dict.fromkeys(range(span.first, span.first + count), span)
-        letters: list[_Letter] = []
+        dead_letters: list[_DeadLetter] = []
         size, now_ms = 0, self._clock.now_ms()
         for offset, source in _sources(records, list(wanted)):
-            letter = _letter(share, offset, wanted[offset], source, now_ms)
-            if (size := size + estimated_size(letter[0], letter[1], letter[3])) > STEP_BYTES and letters:
+            dead_letter = _dead_letter(share, offset, wanted[offset], source, now_ms)
+            key, value, _, headers = dead_letter
+            size += estimated_size(key, value, headers)
+            if size > STEP_BYTES and dead_letters:
                 break
-            letters.append((offset, letter))
-        return letters
+            dead_letters.append((offset, dead_letter))
+        return dead_letters
 
     async def _topic(self, settings: ShareGroupSettings) -> Topic:
-        """The broker writes without the rights of any user, so the prefix and the topic's config are the only guards."""
+        """No user's ACLs apply to the broker's write, so the prefix and the topic's config are the only guards."""
         name, prefix = settings.dead_letter_topic, settings.dead_letter_prefix
         if not name.startswith(prefix):
             raise _obstacle(f"the name {name} does not begin with {prefix} (errors.deadletterqueue.topic.name.prefix)")
@@ -175,24 +178,24 @@ class DeadLetters:
                 raise _obstacle(f"{name} cannot be created: {created.error_message or created.error_code.name}")
         if (topic := self._store.image.topic_by_name(name)) is None:
             raise _obstacle(f"the topic {name} does not exist")
-        if not _takes_letters(topic):
+        if not _takes_dead_letters(topic):
             raise _obstacle(f"the topic {name} lacks the config {TOPIC_CONFIG}=true")
         return topic
 
-    async def _send(self, topic: Topic, index: PartitionIndex, letters: Sequence[_Letter]) -> None:
-        """A letter that the topic cannot take even alone and compressed is sent without the contents of its record."""
-        outcome = await self._produce(topic, index, [fields for _, fields in letters])
+    async def _send(self, topic: Topic, index: PartitionIndex, dead_letters: Sequence[_DeadLetter]) -> None:
+        """A dead letter that is too large even alone and compressed is sent without the contents of its record."""
+        outcome = await self._produce(topic, index, [fields for _, fields in dead_letters])
         runner.progressed()
-        if outcome.error_code in _TOO_LARGE and len(letters) > 1:
-            await self._send(topic, index, letters[: len(letters) // 2])
-            await self._send(topic, index, letters[len(letters) // 2 :])
+        if outcome.error_code in _TOO_LARGE and len(dead_letters) > 1:
+            await self._send(topic, index, dead_letters[: len(dead_letters) // 2])
+            await self._send(topic, index, dead_letters[len(dead_letters) // 2 :])
             return
         if outcome.error_code in _TOO_LARGE:
-            outcome = await self._produce(topic, index, [letters[0][1]], ZSTD)
+            outcome = await self._produce(topic, index, [dead_letters[0][1]], ZSTD)
         if outcome.error_code in _TOO_LARGE:
-            _, _, now_ms, headers = letters[0][1]
-            own = [each for each in headers if each[0] != dead_letters.OMITTED][-_OWN_HEADERS:]
-            omitted = (dead_letters.OMITTED, b"the record is too large for this topic")
+            _, _, now_ms, headers = dead_letters[0][1]
+            own = [each for each in headers if each[0] != header_names.OMITTED][-_OWN_HEADERS:]
+            omitted = (header_names.OMITTED, b"the record is too large for this topic")
             outcome = await self._produce(topic, index, [(None, None, now_ms, (*own, omitted))])
         if outcome.error_code is not ErrorCode.NONE:
             raise _obstacle(f"{topic.name}-{index} refuses them: {outcome.error_message or outcome.error_code.name}")
@@ -227,10 +230,10 @@ class DeadLetters:
 def keeps_redrive_progress(image: Image, group_id: GroupId, topic_id: TopicId) -> bool:
     """Whether the group's offsets in this topic only say how far `rk group redrive` has come."""
     topic = image.topics.get(topic_id)
-    return group_id.endswith(".redrive") and topic is not None and _takes_letters(topic)
+    return group_id.endswith(".redrive") and topic is not None and _takes_dead_letters(topic)
 
 
-def _takes_letters(topic: Topic) -> bool:
+def _takes_dead_letters(topic: Topic) -> bool:
     return topic.configs.get(TOPIC_CONFIG, "").strip().lower() == "true"
 
 
@@ -241,7 +244,7 @@ def _obstacle(why: str) -> ApiError:
 def _sources(records: bytes | memoryview, offsets: list[int]) -> Iterator[tuple[int, Record | None]]:
     """Each of the ascending offsets with its record, if there is one. May pause.
 
-    A few compressed bytes can unfold to gigabytes, so a batch is decoded only when the caller reaches it.
+    A few compressed bytes can decompress to gigabytes, so a batch is decoded only when the caller reaches it.
     """
     at = 0
     for position, header in sliced(iter_headers(records)):
@@ -256,21 +259,21 @@ def _sources(records: bytes | memoryview, offsets: list[int]) -> Iterator[tuple[
     yield from ((each, None) for each in sliced_sparsely(offsets[at:]))
 
 
-def _letter(share: SharePartition, offset: int, span: Span, source: Record | None, now_ms: int) -> RecordFields:
+def _dead_letter(share: SharePartition, offset: int, span: Span, source: Record | None, now_ms: int) -> RecordFields:
     """The time is the present, so that retention counts from the failure."""
     own = (
-        (dead_letters.TOPIC, share.partition.topic.encode()),
-        (dead_letters.PARTITION, b"%d" % share.partition.topic_partition.partition),
-        (dead_letters.OFFSET, b"%d" % offset),
-        (dead_letters.GROUP, share.group_id.encode()),
-        (dead_letters.DELIVERY_COUNT, b"%d" % span.deliveries),
-        (dead_letters.MESSAGE, _CAUSES[span.state]),
-        (dead_letters.TOPIC_ID, share.partition.topic_partition.topic_id.hex().encode()),
+        (header_names.TOPIC, share.partition.topic.encode()),
+        (header_names.PARTITION, b"%d" % share.partition.topic_partition.partition),
+        (header_names.OFFSET, b"%d" % offset),
+        (header_names.GROUP, share.group_id.encode()),
+        (header_names.DELIVERY_COUNT, b"%d" % span.deliveries),
+        (header_names.MESSAGE, _CAUSES[span.state]),
+        (header_names.TOPIC_ID, share.partition.topic_partition.topic_id.hex().encode()),
     )
     if source is None:
-        return None, None, now_ms, (*own, (dead_letters.OMITTED, b"the record is deleted or unreadable"))
-    kept = [each for each in source.headers if not each[0].startswith(dead_letters.PREFIX)]
+        return None, None, now_ms, (*own, (header_names.OMITTED, b"the record is deleted or unreadable"))
+    kept = [each for each in source.headers if not each[0].startswith(header_names.PREFIX)]
     if share.settings.copies_records:
         return source.key, source.value, now_ms, (*kept, *own)
-    omitted = dead_letters.OMITTED, b"errors.deadletterqueue.copy.record.enable is false"
+    omitted = header_names.OMITTED, b"errors.deadletterqueue.copy.record.enable is false"
     return None, None, now_ms, (*kept, *own, omitted)
