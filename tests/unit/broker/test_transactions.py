@@ -8,7 +8,10 @@ from dataclasses import replace
 
 import pytest
 
+from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.handlers.transaction_reports import TransactionReports
+from raftkafka.broker.jobs.problems import node_problems
+from raftkafka.broker.jobs.runner import GRACE_S
 from raftkafka.broker.transactions.producing import TransactionalProduce
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.api.transactions import (
@@ -20,7 +23,7 @@ from raftkafka.model.api.transactions import (
     WriteTxnMarkers,
 )
 from raftkafka.model.context import RequestContext
-from raftkafka.model.errors import ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import TRANSACTIONAL, set_attributes
@@ -135,6 +138,43 @@ async def test_a_decision_of_release_0_2_0_is_finished(shop):
     shop.world.transactions.role_changed(shard.log.partition)
     await shop.world.until(lambda: shop.is_stable)
     assert not len(shop.orders.log.aborted)
+
+
+@pytest.mark.parametrize("recovers", [True, False])
+async def test_an_undelivered_marker_is_a_problem_until_it_arrives_or_the_coordinator_moves(shop, recovers):
+    await shop.mark(coordinator_epoch=99)
+    await shop.write()
+    await shop.end()
+    await asyncio.sleep(1)
+    (problem,) = node_problems().current()
+    assert str(problem.key) == "end of a transaction (shop)"
+    assert "orders-0 refuses the marker" in problem.causes[0]
+    if recovers:
+        await shop.mark(coordinator_epoch=99)
+    else:
+        shop.world.transactions.stop()
+    await asyncio.sleep(1)
+    assert node_problems().current() == []
+
+
+async def test_a_shard_that_cannot_load_is_a_problem_until_it_has_loaded(shop, monkeypatch):
+    async def refuse(self, into):
+        raise ApiError(E.OFFSET_OUT_OF_RANGE, "the log start has moved")
+
+    partition = shop.shard.log.partition
+    shop.world.transactions.stop()
+    with monkeypatch.context() as patch:
+        patch.setattr(CoordinatorLog, "load", refuse)
+        shop.world.transactions.role_changed(partition)
+        await asyncio.sleep(GRACE_S + 1)
+        (problem,) = node_problems().current()
+    assert (str(problem.key), problem.causes) == (
+        f"loading of transactions ({partition})",
+        ("the log start has moved",),
+    )
+    await asyncio.sleep(2)
+    assert node_problems().current() == []
+    assert shop.shard.get("shop") is not None
 
 
 async def test_a_refused_marker_keeps_the_transaction_from_completing(shop, caplog):

@@ -465,7 +465,7 @@ async def test_silent_strangers_are_bounded_and_closed(tmp_path, monkeypatch):
 async def test_port_0_takes_a_free_one(tmp_path):
     cluster = Cluster(tmp_path, 3)
     node = cluster.make(1)
-    node._listen = Listener(name="CONTROLLER", host="127.0.0.1", port=0)
+    node._addresses._listen = Listener(name="CONTROLLER", host="127.0.0.1", port=0)
     await node.start()
     assert node.port not in (0, None)
     await node.stop()

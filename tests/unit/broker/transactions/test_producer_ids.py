@@ -7,6 +7,9 @@ import asyncio
 import pytest
 
 from raftkafka.broker.handlers.producers import ProducersHandler
+from raftkafka.broker.jobs.problems import node_problems
+from raftkafka.broker.jobs.runner import GRACE_S
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.transactions.producer_ids import ProducerIds
 from raftkafka.model.api.producers import PRODUCER_ID_BLOCK, AllocateProducerIdsResponse, InitProducerId
 from raftkafka.model.context import RequestContext
@@ -56,6 +59,32 @@ async def test_nobody_gets_an_id_while_the_controller_gives_none(ids, channel):
         assert [each.code for each in outcomes] == [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS] * 3
     channel.error, channel.code = None, ErrorCode.NONE
     assert await ids.take() == 7_030
+
+
+async def fail_for(ids, channel, seconds):
+    channel.error = ApiError(ErrorCode.NOT_CONTROLLER, "no majority")
+    for _ in range(int(seconds)):
+        with pytest.raises(ApiError):
+            await ids.take()
+        await asyncio.sleep(1)
+
+
+async def test_ids_that_cannot_be_had_are_a_problem_until_the_controller_gives_some(ids, channel):
+    await fail_for(ids, channel, 3)
+    assert node_problems().current() == [], "an election takes as long"
+    await fail_for(ids, channel, GRACE_S)
+    (problem,) = node_problems().current(TaskKind.PRODUCER_IDS)
+    assert "no majority" in problem.causes[0]
+    channel.error = None
+    await ids.take()
+    assert node_problems().current() == []
+
+
+async def test_the_problem_ends_when_no_producer_asks_any_more(ids, channel):
+    await fail_for(ids, channel, GRACE_S + 2)
+    assert node_problems().current()
+    await asyncio.sleep(GRACE_S)
+    assert node_problems().current() == []
 
 
 async def test_the_answer_to_a_producer(ids, channel):
