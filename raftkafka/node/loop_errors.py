@@ -37,7 +37,7 @@ class LoopErrors:
             loop.default_exception_handler(context)
         else:
             text = f"background task: {context['message']}, which stops its {_what_stops(kind)}"
-            self._tracebacks.write(logging.ERROR, text, now=loop.time(), key=(kind, type(error)), error=error)
+            self._tracebacks.write(logging.ERROR, text, now=loop.time(), key=(kind, type(error).__name__), error=error)
         self._on_failure(kind, error)
 
 
