@@ -12,7 +12,8 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.registry import SyncSchemas, SyncSchemasResponse
@@ -30,9 +31,11 @@ from raftkafka.schemas.errors import Code, RegistryError
 RECORD_MAX_BYTES: Final = 1_000_000
 BEHIND_MAX_S: Final = 3_600.0
 """A state that is older is read anew, because compaction may have removed tombstones that it has not seen."""
+_UNREADABLE: Final = ProblemKey(TaskKind.SCHEMA_READS)
 _LOG: Final = logging.getLogger("raftkafka.registry")
 
 Sync = Callable[[SyncSchemas], Awaitable[SyncSchemasResponse]]
+"""Reads from the leader of `_schemas`, or appends there, like `SchemaLog.sync`."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -41,32 +44,50 @@ class Copy:
 
     state: State = field(default_factory=State)
     topic_id: TopicId = NO_TOPIC_ID
+    """The topic that was read. A topic of the same name that is created later has other records."""
     offset: int = 0
 
 
 class Store:
+    """This node's copy of `_schemas`, with the task that reads it. Reads that keep failing are a problem of the node."""
+
     def __init__(self, sync: Sync) -> None:
         self.copy = Copy()
-        self.problem: str | None = None
-        """Why the last read has failed; None if it has not."""
+        """The copy on which requests are decided."""
         self._sync = sync
+        self._problems = node_problems()
         self._now = asyncio.get_running_loop().time
-        self.current_at = self._now()
+        self._current_at = self._now()
+        """When a read last reached the end of the topic."""
         self._filling = self.copy
         """Replaces `copy` once it has reached the end, so that a state never goes back."""
         self._applying = asyncio.Lock()
         self._next: asyncio.Future[bool] | None = None
+        """The outcome of the read that has been asked for, but has not been sent yet."""
         self._reader = background.Single(TaskKind.SCHEMA_READS, self._read)
 
     def catch_up(self) -> asyncio.Future[bool]:
-        """One attempt; true once the state has every acknowledged write. Callers share the future, and must not cancel it."""
+        """Make one attempt to read to the end. The result is true once the state has every acknowledged write.
+
+        Callers share the future, and must not cancel it.
+        """
         if self._next is None:
             self._next = asyncio.get_running_loop().create_future()
         self._reader.start()
         return self._next
 
+    def why_unreadable(self) -> str | None:
+        """Why the last read has failed, from the node's table of problems. None if it has not."""
+        problem = self._problems.get(_UNREADABLE)
+        if problem is None:
+            return None
+        return problem.causes[0]
+
     async def write(self, records: Sequence[Record], copy: Copy, offset: int) -> bool:
-        """False if the log has grown since `copy` was at `offset`. An error other than RegistryError leaves it open."""
+        """Append records that were decided when `copy` was at `offset`. False if the log has grown since.
+
+        After an error other than RegistryError, the records may have been appended.
+        """
         changes = await in_slices(_encoded, records)
         response = await self._ask(SyncSchemas(topic_id=copy.topic_id, offset=offset, changes=changes))
         if not response.starts_over:
@@ -76,6 +97,7 @@ class Store:
 
     async def stop(self) -> None:
         await self._reader.stop()
+        self._problems.forget(_UNREADABLE)
 
     async def _ask(self, request: SyncSchemas) -> SyncSchemasResponse:
         response = await self._sync(request)
@@ -84,63 +106,85 @@ class Store:
         return response
 
     async def _read(self) -> None:
+        """Serve the callers of `catch_up`. Those that call during a read get the next one."""
         while self._next is not None:
-            waited, self._next = self._next, None
-            problem: str | None = "the reader has failed; see the node's log"
+            outcome = self._next
+            self._next = None
+            is_current = False
             try:
                 await self._read_to_end()
-                problem = None
             except RaftKafkaError as error:
-                problem = str(error)
+                self._note_failure(str(error))
+            except Exception:
+                self._note_failure("the reader has failed; see the node's log")
+                raise
+            else:
+                is_current = True
+                self._problems.solve(_UNREADABLE)
             finally:
-                self.problem = problem
-                waited.set_result(problem is None)
+                outcome.set_result(is_current)
+            runner.progressed()
+
+    def _note_failure(self, cause: str) -> None:
+        # Not `runner.failed`: the reader's task ends whenever no caller waits, and the problem must outlast it.
+        self._problems.note(_UNREADABLE, cause, grace_s=runner.GRACE_S)
 
     async def _read_to_end(self) -> None:
-        if self._now() - self.current_at > BEHIND_MAX_S and self._filling is self.copy:
+        is_too_old = self._now() - self._current_at > BEHIND_MAX_S
+        if is_too_old and self._filling is self.copy:
             self._filling = Copy()
         while True:
             response = await self._ask(SyncSchemas(topic_id=self._filling.topic_id, offset=self._filling.offset))
             if response.starts_over:
                 self._filling = Copy(topic_id=response.topic_id)
             await self._apply(self._filling, response)
+            runner.progressed()
             if self._filling.offset >= response.end_offset:
-                self.copy, self.current_at = self._filling, self._now()
+                self.copy = self._filling
+                self._current_at = self._now()
                 return
 
     async def _apply(self, copy: Copy, response: SyncSchemasResponse) -> None:
-        async with self._applying:  # a read and a write may overlap
+        async with self._applying:  # A read and a write may overlap.
             await in_slices(_replay, copy, response)
 
 
 def _encoded(records: Sequence[Record]) -> tuple[tuple[bytes, bytes | None], ...]:
-    rows = [
-        (compact(key).encode(), None if value is None else compact(value).encode()) for key, value in sliced(records)
-    ]
-    if any(len(key) + len(value or b"") > RECORD_MAX_BYTES for key, value in rows):
-        raise RegistryError(Code.SCHEMA_TOO_LARGE, f"The record is larger than {RECORD_MAX_BYTES} bytes")
+    """The key and the value of each record, as they are stored. May pause."""
+    rows: list[tuple[bytes, bytes | None]] = []
+    for record in sliced(records):
+        key = compact(record.key).encode()
+        value = None if record.value is None else compact(record.value).encode()
+        if len(key) + len(value or b"") > RECORD_MAX_BYTES:
+            raise RegistryError(Code.SCHEMA_TOO_LARGE, f"The record is larger than {RECORD_MAX_BYTES} bytes")
+        rows.append((key, value))
     return tuple(rows)
 
 
 def _replay(copy: Copy, response: SyncSchemasResponse) -> None:
-    """May pause."""
+    """Apply the records of a response that the copy lacks. Malformed records are skipped. May pause."""
     skipped = []
     for position, header in sliced(iter_headers(response.batches)):
+        if header.is_control:
+            continue
         try:
-            rows = [] if header.is_control else decode_pairs(response.batches, position)
+            rows = decode_pairs(response.batches, position)
         except CorruptionError as error:
-            raise ApiError(
-                ErrorCode.CORRUPT_MESSAGE, f"{SCHEMAS_TOPIC} at offset {header.base_offset}: {error}"
-            ) from None
+            message = f"{SCHEMAS_TOPIC} at offset {header.base_offset}: {error}"
+            raise ApiError(ErrorCode.CORRUPT_MESSAGE, message) from None
         for offset, key, value in sliced(rows):
-            if offset >= copy.offset:
-                try:
-                    copy.state.apply(decode(key, value))
-                except ValueError as error:
-                    skipped.append(f"offset {offset}: {error}")
-                copy.offset = offset + 1
+            if offset < copy.offset:
+                continue
+            try:
+                copy.state.apply(decode(key, value))
+            except ValueError as error:
+                skipped.append(f"offset {offset}: {error}")
+            copy.offset = offset + 1
+
+    # The response to an overlapping read or write may have brought the copy further already.
     if response.next_offset >= copy.offset:
-        copy.offset, copy.state.link = response.next_offset, response.link
+        copy.offset = response.next_offset
+        copy.state.link = response.link
     if skipped:
         _LOG.warning(
             "skipping %d malformed or masked record(s) of %s, first at %s", len(skipped), SCHEMAS_TOPIC, skipped[0]

@@ -50,7 +50,7 @@ class SchemaRegistry:
             deadline = asyncio.get_running_loop().time() + service.TIMEOUT_S
             while not await asyncio.shield(registry.store.catch_up()):
                 if asyncio.get_running_loop().time() >= deadline:
-                    why = registry.store.problem
+                    why = registry.store.why_unreadable()
                     raise ClusterError(f"the schema registry cannot start on {self._bootstrap}: {why}")
                 await sleep(0.05)
             callers = Callers(registry=registry, authorizer=None, is_current=lambda: True)

@@ -24,7 +24,10 @@ from raftkafka.schemas.sandbox import require_libraries
 
 
 class RegistryPart:
-    """Raises StartupError if the registry lacks the libraries of its formats."""
+    """The node's own registry with its HTTP server, or only the `callers` of a registry elsewhere.
+
+    Raises StartupError if the registry lacks the libraries of its formats.
+    """
 
     def __init__(self, given: Given, services: Services, security: Security) -> None:
         listener = given.settings.schema_registry_listener
@@ -54,7 +57,9 @@ class RegistryPart:
 
 
 def _server(given: Given, listener: Listener, callers: Callers, security: Security) -> HttpServer:
-    settings, tls = given.settings, security.tls.get(listener.name)
+    """The REST API's server. Without logins, a loopback listener checks the Host header against DNS rebinding."""
+    settings = given.settings
+    tls = security.tls.get(listener.name)
     users = Users(settings, given.store, security.cover)
     access = Access(token=None, cookie_name="", now=given.now, users=users, listener=listener.name)
     check = next((each.check_token for each in security.logins.values() if each.check_token is not None), None)
