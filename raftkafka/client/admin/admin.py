@@ -9,17 +9,18 @@ run time.
 from __future__ import annotations
 
 import asyncio
-from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from random import Random
 from types import TracebackType
-from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
+from typing import TYPE_CHECKING, Self, TypeVar, Unpack, cast
 
 from raftkafka.client.admin.backup_admin import BackupAdministration
 from raftkafka.client.admin.group_admin import GroupAdministration
 from raftkafka.client.admin.link_admin import LinkAdministration
+from raftkafka.client.admin.quorum_admin import QuorumAdministration
 from raftkafka.client.admin.refusals import check
 from raftkafka.client.admin.registry_admin import RegistryAdministration
+from raftkafka.client.admin.retries import until_answered
 from raftkafka.client.admin.security_admin import SecurityAdministration
 from raftkafka.client.admin.share_admin import ShareAdministration
 from raftkafka.client.admin.transaction_admin import TransactionAdministration
@@ -29,21 +30,18 @@ from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.security import SecurityOptions, client_security
-from raftkafka.client.types import NotReachableError, TopicPartition
+from raftkafka.client.types import TopicPartition
 from raftkafka.model.api import Request
 from raftkafka.model.api.cluster import (
     DescribeCluster,
     DescribeClusterResponse,
-    DescribeQuorum,
-    DescribeQuorumResponse,
     Metadata,
     MetadataResponse,
     TopicMetadata,
 )
 from raftkafka.model.api.elections import ElectionType
 from raftkafka.model.api.history import DescribePartitionHistory, DescribePartitionHistoryResponse
-from raftkafka.model.api.quorum import NO_DIRECTORY
-from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId, Offset, PartitionIndex, TimestampMs
 
 if TYPE_CHECKING:
@@ -72,13 +70,13 @@ if TYPE_CHECKING:
     from raftkafka.record.iterate import Record
 
 _Response = TypeVar("_Response")
-_RETRY_S: Final = 0.05
 
 
 class Admin(
     BackupAdministration,
     GroupAdministration,
     LinkAdministration,
+    QuorumAdministration,
     RegistryAdministration,
     SecurityAdministration,
     ShareAdministration,
@@ -384,14 +382,6 @@ class Admin(
         check(response.error_code)
         return response
 
-    async def describe_quorum(self) -> DescribeQuorumResponse:
-        """Return the Raft leader's view of the voters.
-
-        A node that cannot reach the leader responds with its own view. In it, the `log_end_index` of other nodes is -1,
-        and `leader_id` is -1 or the last leader that the node knows.
-        """
-        return await self._read(DescribeQuorum(), DescribeQuorumResponse, lambda answer: answer.error_code)
-
     async def describe_compiled_code(self) -> dict[NodeId, CompiledCode]:
         """Return the compiled modules that each node has and lacks. Needs DESCRIBE on the cluster. Raises ApiError.
 
@@ -467,54 +457,6 @@ class Admin(
         """
         return (await self.survey()).assessment()
 
-    async def add_voter(
-        self, node_id: int, host: str, port: int, *, directory_id: bytes = NO_DIRECTORY, cluster_id: str | None = None
-    ) -> None:
-        """Promote an observer to a Raft voter once it has caught up (KIP-853). Raises ApiError."""
-        from raftkafka.model.api.quorum import AddRaftVoter, AddRaftVoterResponse
-
-        request = AddRaftVoter(
-            voter_id=NodeId(node_id),
-            host=host,
-            port=port,
-            voter_directory_id=directory_id,
-            cluster_id=cluster_id,
-            timeout_ms=self._timeout_ms,
-        )
-        response = await self._change(request, AddRaftVoterResponse, lambda answer: answer.error_code)
-        check(response.error_code, response.error_message)
-
-    async def remove_voter(
-        self, node_id: int, *, directory_id: bytes = NO_DIRECTORY, cluster_id: str | None = None
-    ) -> None:
-        """Demote a voter to an observer; if it is the controller, it steps down (KIP-853). Raises ApiError."""
-        from raftkafka.model.api.quorum import RemoveRaftVoter, RemoveRaftVoterResponse
-
-        request = RemoveRaftVoter(
-            voter_id=NodeId(node_id),
-            voter_directory_id=directory_id,
-            cluster_id=cluster_id,
-            timeout_ms=self._timeout_ms,
-        )
-        response = await self._change(request, RemoveRaftVoterResponse, lambda answer: answer.error_code)
-        check(response.error_code, response.error_message)
-
-    async def update_features(self, updates: Mapping[str, int], *, validate_only: bool = False) -> int:
-        """Raise the feature level (`{"metadata.version": level}`) if every broker supports it; return the active level.
-
-        Raises ApiError: FEATURE_UPDATE_FAILED, INVALID_REQUEST.
-        """
-        from raftkafka.model.api.features import FeatureUpdate, UpdateFeatures, UpdateFeaturesResponse
-
-        request = UpdateFeatures(
-            updates=tuple([FeatureUpdate(feature=name, max_version_level=level) for name, level in updates.items()]),
-            validate_only=validate_only,
-            timeout_ms=self._timeout_ms,
-        )
-        response = await self._change(request, UpdateFeaturesResponse, lambda answer: answer.error_code)
-        check(response.error_code, response.error_message)
-        return response.level
-
     async def list_partition_reassignments(
         self, partitions: Iterable[TopicPartition] | None = None
     ) -> dict[TopicPartition, OngoingReassignment]:
@@ -564,59 +506,15 @@ class Admin(
         work_s: float = 0,
     ) -> _Response:
         """Retry until a node responds. The request must be idempotent. Serving it may take `work_s` beyond the timeout."""
-        return await self._until_answered(request, kind, error_of, may_repeat=True, work_s=work_s)
+        return await until_answered(
+            self._router, request, kind, error_of, timeout_s=self._timeout_s, may_repeat=True, work_s=work_s
+        )
 
     async def _change(
         self, request: Request, kind: type[_Response], error_of: Callable[[_Response], ErrorCode]
     ) -> _Response:
         """Send once; retry only on NOT_CONTROLLER, which guarantees that nothing changed."""
-        return await self._until_answered(request, kind, error_of, may_repeat=False)
-
-    async def _until_answered(
-        self,
-        request: Request,
-        kind: type[_Response],
-        error_of: Callable[[_Response], ErrorCode],
-        *,
-        may_repeat: bool,
-        work_s: float = 0,
-    ) -> _Response:
-        loop, router = asyncio.get_running_loop(), self._router
-        deadline = loop.time() + self._timeout_s
-        unreachable: NotReachableError | None = None
-        setback = ""  # why the last request that was sent is repeated
-        while True:
-            left_s = deadline - loop.time()
-            if unreachable is not None and left_s <= 0:
-                text = str(unreachable)
-                if setback and isinstance(unreachable.__cause__, TimeoutError):
-                    # That attempt had only the rest of the time.
-                    text = f"no usable answer within {self._timeout_s:g} s: {setback}"
-                raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, text) from unreachable
-            try:
-                response = await router.ask_any(request, timeout_s=max(left_s, 0.001) + work_s)
-            except ApiError:
-                raise
-            except NotReachableError as error:
-                # The deadline may have interrupted the last attempt; an earlier error is then more informative.
-                if unreachable is None or error.__cause__ is None:
-                    unreachable = error
-            except RaftKafkaError as error:
-                if not may_repeat or left_s <= 0 or loop.time() + _RETRY_S >= deadline + work_s:
-                    text = f"no answer, the outcome is unknown: {error}"
-                    raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text) from error
-                setback = str(error)
-            else:
-                assert isinstance(response, kind)
-                unreachable = None
-                code = error_of(response)
-                if code not in (ErrorCode.NOT_CONTROLLER, ErrorCode.BROKER_NOT_AVAILABLE) or left_s <= 0:
-                    if may_repeat and code is not ErrorCode.NONE:
-                        raise ApiError(code)
-                    return response
-                setback = f"a broker responded with {code.name}"
-                router.ask_elsewhere()  # this node may be cut off from the controller
-            await sleep(_RETRY_S)
+        return await until_answered(self._router, request, kind, error_of, timeout_s=self._timeout_s, may_repeat=False)
 
 
 def _first_error(response: CreateTopicsResponse | DeleteTopicsResponse | CreatePartitionsResponse) -> ErrorCode:

@@ -25,12 +25,12 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.security import SecurityOptions, client_security
 from raftkafka.client.losses import WATCHING, Losses, Outputs
 from raftkafka.client.producer.accumulator import Accumulator
-from raftkafka.client.producer.awaiting_metadata import AwaitingMetadata
 from raftkafka.client.producer.bulk import BulkDelivery, encode_chunk, records_per_chunk
 from raftkafka.client.producer.ending import flush_to_end
 from raftkafka.client.producer.futures import Delivery, LazyDelivery, Pending
-from raftkafka.client.producer.partitioner import Partitioner, StickyChoice, partition_by_key
+from raftkafka.client.producer.partitioner import Partitioner, partition_by_key
 from raftkafka.client.producer.producer_id import Identity
+from raftkafka.client.producer.routing import Routing
 from raftkafka.client.producer.sender import ANSWER_GRACE_S, Sender, SenderSettings
 from raftkafka.client.producer.settings import ACKS, check_batching, check_transactional, checked_idempotence
 from raftkafka.client.producer.topic_route import Route
@@ -149,9 +149,8 @@ class Producer(Transactional):
             backoff=Backoff(first_s=retry_backoff_ms / 1000, max_s=retry_backoff_max_ms / 1000),
             transactional_id=transactional_id,
         )
-        self._sticky: dict[str, StickyChoice] = {}
         self._routes: dict[str, Route] = {}
-        """Empty unless the producer runs."""
+        """The cache of `Routing`, which `send` reads without a call. Empty unless the producer runs."""
         self._losses = Losses()
         self._running = self._is_accepting = self._is_stopping = False
 
@@ -186,18 +185,19 @@ class Producer(Transactional):
             random=self._random,
             identity=self._transactions or self._identity,
         )
-        self._awaiting_metadata = AwaitingMetadata(
-            settle=self._settle_topic,
-            route=self._append,
-            drop=self._accumulator.release,
-            request_update=self._router.request_update,
+        self._routing = Routing(
+            router=self._router,
+            accumulator=self._accumulator,
+            sender=self._sender,
+            transactions=self._transactions,
+            routes=self._routes,
+            partitioner=self._partitioner,
+            random=self._random,
+            now_ms=self._now_ms,
             max_block_s=self._max_block_s,
             losses=self._losses,
-            on_failure=None if self._transactions is None else self._transactions.record_failed,
         )
-        # Partitions may have been added, or the topic recreated.
-        self._router.on_update += [self._routes.clear, self._awaiting_metadata.look]
-        self._router.on_refused.append(self._awaiting_metadata.give_up)
+        self._awaiting_metadata = self._routing.awaiting_metadata
         self._running = self._is_accepting = True
         await self._router.start()
         if self._identity is not None:
@@ -275,7 +275,7 @@ class Producer(Transactional):
 
     def _refuse_records(self) -> None:
         self._is_accepting = False
-        self._routes.clear()
+        self._routing.stop_caching()
 
     async def _flush_to_end(self, *, is_orderly: bool, before_rest: Callable[[], None] = lambda: None) -> None:
         async def flush() -> None:
@@ -370,7 +370,7 @@ class Producer(Transactional):
         self._check(topic, partition, size_bytes)
         self._accumulator.reserve(size_bytes)
         delivery: Delivery[RecordMetadata] = LazyDelivery.of(Pending(self._loop))
-        self._take(topic, partition, record, size_bytes, delivery)
+        self._routing.take(topic, partition, record, size_bytes, delivery)
         return delivery
 
     def _count_among(self, outputs: tuple[Outputs, ...], records: Pending) -> None:
@@ -398,7 +398,7 @@ class Producer(Transactional):
         if route is None or size_bytes > self._record_bytes_max or not self._accumulator.reserve_now(size_bytes):
             self._check(topic, partition, size_bytes)
             await self._reserve_when_free(size_bytes)
-            self._take(topic, partition, record, size_bytes, future)
+            self._routing.take(topic, partition, record, size_bytes, future)
             return await future
         try:
             queue = route.queue(record[0], size_bytes) if partition is None else route.lane_of(partition)
@@ -432,7 +432,7 @@ class Producer(Transactional):
         total_bytes = sum(map(len, values))
         if partition is None:
             await self.partitions_for(topic)
-            route = self._route(topic)
+            route = self._routing.route(topic)
             assert route is not None, "partitions_for has seen it"
             queue = route.queue(None, total_bytes)
         else:
@@ -489,17 +489,7 @@ class Producer(Transactional):
             ApiError: the topic is not available; the code is the broker's last error.
         """
         self._check_running()
-        self._router.track((checked_topic(topic),))
-
-        def settled() -> bool:
-            return self._route(topic) is not None or self._hopeless(topic)
-
-        if not settled():
-            await self._router.wait_until(settled, timeout_s=self._max_block_s)
-        route = self._route(topic)
-        if route is None:
-            raise self._why_not(topic)
-        return route.partitions
+        return await self._routing.partitions_for(checked_topic(topic))
 
     # Accepting records
 
@@ -548,70 +538,3 @@ class Producer(Transactional):
         except RaftKafkaError:
             self._accumulator.release(size_bytes)
             raise
-
-    def _take(
-        self,
-        topic: str,
-        partition: int | None,
-        record: RecordFields,
-        size_bytes: int,
-        future: asyncio.Future[RecordMetadata],
-    ) -> None:
-        """Accept a record whose bytes are reserved."""
-        if topic not in self._routes and (topic in self._awaiting_metadata or self._route(topic) is None):
-            self._awaiting_metadata.add(topic, partition, record, size_bytes, future)
-            self._router.track((topic,))
-            return
-        try:
-            self._append(topic, partition, record, size_bytes, future)
-        except Exception:  # of a custom partitioner
-            self._accumulator.release(size_bytes)
-            raise
-
-    def _append(
-        self,
-        topic: str,
-        partition: int | None,
-        record: RecordFields,
-        size_bytes: int,
-        future: asyncio.Future[RecordMetadata],
-    ) -> None:
-        route = self._routes.get(topic) or self._route(topic)
-        assert route is not None, "the caller has seen it"
-        queue = route.queue(record[0], size_bytes) if partition is None else route.lane_of(partition)
-        if self._accumulator.append(queue, record, size_bytes, future):
-            self._sender.wake(queue)
-
-    # Topics
-
-    def _route(self, topic: str) -> Route | None:
-        """Where the records of a topic go; None while its partitions are not known."""
-        route = self._routes.get(topic)
-        if route is None:
-            view = self._router.view.topic(topic)
-            if view is None or not view.partitions:
-                return None
-            sticky = self._sticky.get(topic)
-            if sticky is None:
-                sticky = self._sticky[topic] = StickyChoice(switch_bytes=self._batch_size, random=self._random)
-            route = Route(view, self._accumulator, sticky, self._partitioner, self._now_ms)
-            if self._is_accepting and (self._transactions is None or self._transactions.is_open):
-                self._routes[topic] = route  # records with a cached route skip further checks
-        return route
-
-    def _hopeless(self, topic: str) -> bool:
-        code = self._router.view.error(topic)
-        return code is not ErrorCode.NONE and not code.retriable
-
-    def _settle_topic(self, topic: str, final: bool) -> bool | ApiError:
-        """Return True if the topic's records can be routed, or an error if they never can or the wait is `final`."""
-        if self._route(topic) is not None:
-            return True
-        return self._why_not(topic) if final or self._hopeless(topic) else False
-
-    def _why_not(self, topic: str) -> ApiError:
-        code = self._router.view.error(topic)
-        cause = self._router.last_failure
-        if code is ErrorCode.NONE:
-            code = ErrorCode.REQUEST_TIMED_OUT
-        return ApiError(code, f"topic {topic!r} cannot be used" + (f": {cause}" if cause else ""))
