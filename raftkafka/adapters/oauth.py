@@ -12,14 +12,15 @@ import logging
 import os
 import ssl
 import time
-import urllib.request
 from collections.abc import Callable
-from http.client import HTTPException
 from math import inf
-from typing import Any, Final
+from typing import Final
 from urllib.parse import urlsplit
+from urllib.request import url2pathname
 
 from raftkafka.client.connection.tls import client_context
+from raftkafka.client.http_request import HttpLimits, HttpRequest, read_file_url, send
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.settings.sasl import OAuthSettings
 from raftkafka.security.key_sets import IssuerKey, read_key_set
 from raftkafka.security.tokens import SignedToken, Token
@@ -30,6 +31,7 @@ KEYS_MAX_BYTES: Final = 1 << 20
 READ_TIMEOUT_S: Final = 10.0
 REFRESH_WAIT_S: Final = 2.0
 """A token that fits an old key waits this long for a refresh, which may withdraw that key."""
+_LIMITS: Final = HttpLimits(total_s=60.0, wait_s=READ_TIMEOUT_S, response_bytes=KEYS_MAX_BYTES, is_direct=False)
 
 
 class TokenCheck:
@@ -39,15 +41,19 @@ class TokenCheck:
         self._settings = settings
         self._now = now
         url = urlsplit(settings.jwks_url)
-        self._path = urllib.request.url2pathname(url.path) if url.scheme == "file" else None
+        self._path = url2pathname(url.path) if url.scheme == "file" else None
         context: ssl.SSLContext | None = None if settings.tls is None else client_context(settings.tls)
-        self._opener = urllib.request.build_opener(urllib.request.HTTPSHandler(context=context), _SafeRedirects)
+        self._request = HttpRequest(url=settings.jwks_url, tls=context)
         self._keys: tuple[IssuerKey, ...] = ()
         self._stamp: tuple[int, int, int] | None = None
         self._reading: asyncio.Task[None] | None = None
         self._has_failed = False
         self._refresh_at = self._retry_at = -inf
-        self._backoff_ms = 0
+        self._backoff = Backoff(
+            first_s=max(settings.retry_backoff_ms, 1) / 1000, max_s=settings.retry_backoff_max_ms / 1000
+        )
+        self._reads_of_keys = 0
+        """The reads since the keys last changed, with the read that changed them."""
 
     async def __call__(self, text: str) -> Token:
         """Raises LoginRefusedError."""
@@ -67,16 +73,18 @@ class TokenCheck:
         settings, before = self._settings, self._keys
         try:
             self._keys, self._has_failed = await asyncio.to_thread(self._read), False
-        except (OSError, ValueError, HTTPException) as error:
+        except (OSError, ValueError) as error:
             _log.warning("sasl.oauthbearer.jwks.endpoint.url: the keys cannot be read: %s", error)
             self._has_failed = True
         finally:
             self._reading = None
         if not any(each.algorithms for each in self._keys) and not self._has_failed:
             _log.warning("sasl.oauthbearer.jwks.endpoint.url: the key set has no key that can verify a token")
-        doubled_ms = 2 * self._backoff_ms if self._keys == before else 0
-        self._backoff_ms = min(max(doubled_ms, settings.retry_backoff_ms, 1), settings.retry_backoff_max_ms)
-        self._stamp, self._retry_at = stamp, self._now() + self._backoff_ms / 1000
+        if self._keys != before:
+            self._reads_of_keys = 0
+        self._reads_of_keys += 1
+        self._stamp = stamp
+        self._retry_at = self._now() + self._backoff.delay_s(self._reads_of_keys)
         self._refresh_at = self._retry_at if self._has_failed else self._now() + settings.refresh_ms / 1000
 
     def _file_stamp(self) -> tuple[int, int, int] | None:
@@ -89,19 +97,9 @@ class TokenCheck:
         return status.st_ino, status.st_mtime_ns, status.st_size
 
     def _read(self) -> tuple[IssuerKey, ...]:
-        with self._opener.open(self._settings.jwks_url, timeout=READ_TIMEOUT_S) as answer:
-            content: bytes = answer.read(KEYS_MAX_BYTES + 1)
+        if self._path is None:
+            return read_key_set(send(self._request, _LIMITS).successful_body())
+        content = read_file_url(self._settings.jwks_url, KEYS_MAX_BYTES + 1)
         if len(content) > KEYS_MAX_BYTES:
             raise ValueError(f"more than {KEYS_MAX_BYTES} bytes")
         return read_key_set(content)
-
-
-class _SafeRedirects(urllib.request.HTTPRedirectHandler):
-    """Keys that were requested with TLS must not arrive without it."""
-
-    def redirect_request(  # noqa: PLR0917 - the signature of the base class
-        self, req: urllib.request.Request, fp: Any, code: int, msg: str, headers: Any, newurl: str
-    ) -> urllib.request.Request | None:
-        if urlsplit(newurl).scheme not in (req.type, "https"):
-            return None
-        return super().redirect_request(req, fp, code, msg, headers, newurl)

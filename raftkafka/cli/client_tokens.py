@@ -13,10 +13,10 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Final, TypeVar
 from urllib.parse import quote_plus, urlencode
-from urllib.request import urlopen
 
 from raftkafka.cli.client_properties import ClientProperties
 from raftkafka.client.connection.tokens import ANSWER_BYTES_MAX, token_provider_of
+from raftkafka.client.http_request import read_file_url
 from raftkafka.model.api.links import SourceTokens
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.tls import StoreSettings, TlsSettings
@@ -109,8 +109,7 @@ def _named(properties: ClientProperties) -> Iterator[None]:
 
 def _token_in_file(properties: ClientProperties, url: str) -> str:
     try:
-        with urlopen(url) as file:  # noqa: S310 - the scheme was checked
-            return text_of(file.read(ANSWER_BYTES_MAX)).strip()
+        return text_of(read_file_url(url, ANSWER_BYTES_MAX)).strip()
     except (OSError, ValueError) as error:
         raise properties.error(_URL, f"no token from {url}: {error}") from error
 

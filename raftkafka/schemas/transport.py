@@ -2,24 +2,23 @@
 
 from __future__ import annotations
 
-import asyncio
 import re
 import ssl
 from base64 import b64encode
-from contextlib import closing
-from http.client import HTTPException, HTTPResponse
-from io import BytesIO
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Final
 from urllib.parse import SplitResult, quote, unquote, urlsplit
 
+from raftkafka.client.http_request import HttpError, HttpLimits, HttpRequest, send_in_thread
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.schemas.client import Transport
 from raftkafka.schemas.errors import Code, RegistryError
 
 REQUESTS_MAX: Final = 8
 ANSWER_BYTES_MAX: Final = 8 << 20
+_MEDIA_TYPE: Final = "application/vnd.schemaregistry.v1+json"
+_GATEWAY_FAILURES: Final = (502, 503, 504)
 
 
 def http_transport(url: str, *, user_info: str = "", ca_file: Path | None = None, timeout_s: float = 10) -> Transport:
@@ -27,53 +26,51 @@ def http_transport(url: str, *, user_info: str = "", ca_file: Path | None = None
 
     Raises ConfigurationError. The transport raises RegistryError if no URL answers within `timeout_s` in all.
     """
-    try:
-        bases = [urlsplit(each) for each in url.split(",")]
-        tls = ssl.create_default_context(cafile=ca_file) if any(each.scheme == "https" for each in bases) else None
-    except OSError as error:
-        raise ConfigurationError(f"cannot load the schema registry's CA file {ca_file}: {error.strerror}") from None
-    slots = asyncio.Semaphore(REQUESTS_MAX)
+    bases = [urlsplit(each) for each in url.split(",")]
+    tls = _tls_context(bases, ca_file)
+    headers = [("Accept", f"{_MEDIA_TYPE}, application/json"), ("Content-Type", _MEDIA_TYPE)]
+    if user_info:
+        headers.append(("Authorization", f"Basic {b64encode(user_info.encode()).decode()}"))
+    each_s = timeout_s / len(bases)
+    limits = HttpLimits(total_s=each_s, wait_s=each_s, response_bytes=ANSWER_BYTES_MAX)
+    # A slow registry must not occupy the event loop's threads, which logins need too.
+    threads = ThreadPoolExecutor(REQUESTS_MAX, thread_name_prefix="raftkafka-registry")
 
     async def transport(method: str, target: str, body: bytes) -> tuple[int, bytes]:
-        if not target.startswith("/") or ".." in re.split(r"[/;\\]", unquote(target.partition("?")[0])):
-            raise RegistryError(Code.NOT_FOUND, "HTTP 404 Not Found")
+        _check_below_base(target)
         for base in list(bases):
-            lines = [
-                f"{method} {quote(base.path.rstrip('/') + target, '/%?&=:*+,@')} HTTP/1.1",
-                f"Host: {base.netloc}\r\nConnection: close\r\nContent-Length: {len(body)}",
-                "Accept: application/vnd.schemaregistry.v1+json, application/json",
-                "Content-Type: application/vnd.schemaregistry.v1+json",
-            ]
-            if user_info:
-                lines.append(f"Authorization: Basic {b64encode(user_info.encode()).decode()}")
+            path = quote(base.path.rstrip("/") + target, safe="/%?&=:*+,@")
+            request = HttpRequest(
+                url=f"{base.scheme}://{base.netloc}{path}", method=method, headers=headers, body=body, tls=tls
+            )
             try:
-                async with asyncio.timeout(timeout_s / len(bases)), slots:
-                    status, content = await _exchange(base, tls, "\r\n".join([*lines, "", ""]).encode() + body)
-                if status // 100 != 3 and status not in (502, 503, 504):
-                    return status, content
-                reason = f"it answers with HTTP {status}"
-            except OSError as error:
-                reason = str(error) or "no answer in time"
-            except (HTTPException, ValueError):
-                reason = f"its answer is not HTTP, is incomplete or exceeds {ANSWER_BYTES_MAX >> 20} MiB"
-            bases.sort(key=base.__eq__)  # the next request tries this URL last
+                response = await send_in_thread(request, limits, threads)
+            except HttpError as error:
+                reason = str(error)
+            else:
+                is_redirect = response.status // 100 == 3
+                if not is_redirect and response.status not in _GATEWAY_FAILURES:
+                    return response.status, response.body
+                reason = f"it answers with HTTP {response.status}"
+            # The next request tries this URL last.
+            bases.remove(base)
+            bases.append(base)
         raise RegistryError(Code.FORWARDING_FAILED, f"The registry at {base.netloc} cannot be reached: {reason}")
 
     return transport
 
 
-async def _exchange(base: SplitResult, tls: ssl.SSLContext | None, request: bytes) -> tuple[int, bytes]:
-    tls = tls if base.scheme == "https" else None
-    reader, writer = await asyncio.open_connection(base.hostname, base.port or (443 if tls else 80), ssl=tls)
-    received = BytesIO()
+def _tls_context(bases: list[SplitResult], ca_file: Path | None) -> ssl.SSLContext | None:
+    if not any(each.scheme == "https" for each in bases):
+        return None
     try:
-        writer.write(request)
-        while chunk := await reader.read(1 << 16):
-            if received.write(chunk) and received.tell() > ANSWER_BYTES_MAX:
-                raise HTTPException
-    finally:
-        writer.transport.abort()
-    received.seek(0)
-    with closing(HTTPResponse(SimpleNamespace(makefile=lambda _mode: received))) as response:  # type: ignore[arg-type]
-        response.begin()
-        return response.status, await asyncio.to_thread(response.read)
+        return ssl.create_default_context(cafile=ca_file)
+    except OSError as error:
+        raise ConfigurationError(f"cannot load the schema registry's CA file {ca_file}: {error.strerror}") from None
+
+
+def _check_below_base(target: str) -> None:
+    """A caller must not reach other paths of the server with our login."""
+    path = unquote(target.partition("?")[0])
+    if not target.startswith("/") or ".." in re.split(r"[/;\\]", path):
+        raise RegistryError(Code.NOT_FOUND, "HTTP 404 Not Found")

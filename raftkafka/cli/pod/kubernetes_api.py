@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import base64
-import http.client
 import json
 import ssl
 import time
 from collections.abc import Mapping
+from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final
 
+from raftkafka.client.http_request import HttpLimits, HttpRequest, HttpResponse, origin, send
 from raftkafka.model.errors import RaftKafkaError
 
 _ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
-_TIMEOUT_S: Final = 10.0
+_LIMITS: Final = HttpLimits(total_s=60.0, wait_s=10.0, response_bytes=64 << 20)
 
 
 class KubernetesError(RaftKafkaError):
@@ -41,24 +42,25 @@ def call(method: str, target: str, environment: Mapping[str, str], body: object 
         context = ssl.create_default_context(cafile=_ACCOUNT / "ca.crt")
         # The authorities of older clusters lack extensions that Python 3.13 demands.
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-        connection = http.client.HTTPSConnection(host, int(port), timeout=_TIMEOUT_S, context=context)
-        try:
-            headers = {
-                "Authorization": f"Bearer {token}",
-                "Accept": "application/json",
-                "Content-Type": f"application/{kind}",
-            }
-            connection.request(method, target, None if body is None else json.dumps(body), headers)
-            response = connection.getresponse()
-            # The kubelet may not renew the token of a stopping pod. That must not look like a deleted account.
-            if response.status == http.client.UNAUTHORIZED and has_expired(token, time.time()):
-                raise KubernetesError(path, "the pod's token has expired")
-            if response.status not in (http.client.OK, http.client.ACCEPTED):
-                raise KubernetesError(path, f"{response.status} {_message(response)}", response.status)
-            return json.load(response)
-        finally:
-            connection.close()
-    except (OSError, ValueError, http.client.HTTPException) as error:
+        request = HttpRequest(
+            url=origin("https", host, int(port)) + target,
+            method=method,
+            headers=(
+                ("Authorization", f"Bearer {token}"),
+                ("Accept", "application/json"),
+                ("Content-Type", f"application/{kind}"),
+            ),
+            body=None if body is None else json.dumps(body).encode(),
+            tls=context,
+        )
+        response = send(request, _LIMITS)
+        # The kubelet may not renew the token of a stopping pod. That must not look like a deleted account.
+        if response.status == HTTPStatus.UNAUTHORIZED and has_expired(token, time.time()):
+            raise KubernetesError(path, "the pod's token has expired")
+        if response.status not in (HTTPStatus.OK, HTTPStatus.ACCEPTED):
+            raise KubernetesError(path, f"{response.status} {_message(response)}", response.status)
+        return json.loads(response.body)
+    except (OSError, ValueError) as error:
         raise KubernetesError(path, str(error)) from error
 
 
@@ -69,8 +71,8 @@ def has_expired(token: str, now_s: float) -> bool:
         return False
 
 
-def _message(response: http.client.HTTPResponse) -> str:
+def _message(response: HttpResponse) -> str:
     try:
-        return str(json.load(response)["message"])
+        return str(json.loads(response.body)["message"])
     except (ValueError, KeyError, TypeError):
         return response.reason

@@ -6,7 +6,6 @@ Processes are signalled by their pid only. No node outlives the command, even if
 
 from __future__ import annotations
 
-import http.client
 import os
 import signal
 import subprocess
@@ -149,20 +148,20 @@ def readiness(place: NodePlace) -> str:
 
 def readiness_at(host: str, http_port: int) -> str:
     """Like `readiness`, for a node at any address. HTTP proxies are not used."""
-    connection = http.client.HTTPConnection(host, http_port, timeout=2)
-    try:
-        # Release 0.2.0 has only the second path, with the meaning of the first.
-        for path in ("/health/serving", "/health/ready"):
-            connection.request("GET", path)
-            answer = connection.getresponse()
-            body = answer.read(1000).decode("utf-8", "replace").strip()
-            if answer.status != HTTPStatus.NOT_FOUND:
-                break
-        return "ready" if answer.status == HTTPStatus.OK else body
-    except (OSError, http.client.HTTPException) as error:
-        return str(error) or type(error).__name__
-    finally:
-        connection.close()
+    from raftkafka.client.http_request import HttpError, HttpLimits, HttpRequest, origin, send
+
+    limits = HttpLimits(total_s=6.0, wait_s=2.0, response_bytes=64 << 10, first_bytes=1000)
+    # Release 0.2.0 has only the second path, with the meaning of the first.
+    for path in ("/health/serving", "/health/ready"):
+        try:
+            response = send(HttpRequest(url=origin("http", host, http_port) + path), limits)
+        except HttpError as error:
+            return str(error)
+        if response.status != HTTPStatus.NOT_FOUND:
+            break
+    if response.status == HTTPStatus.OK:
+        return "ready"
+    return response.body.decode("utf-8", "replace").strip()
 
 
 def last_words(place: NodePlace) -> str:

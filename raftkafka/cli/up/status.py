@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import http.client
 import re
 import time
 from collections import Counter
@@ -13,7 +12,6 @@ from raftkafka.cli.live_line import LiveLine
 from raftkafka.cli.up.layout import HOST, NodePlace
 
 INTERVAL_S: Final = 2.0
-_TIMEOUT_S: Final = 1.0
 _SAMPLE: Final = re.compile(r"^raftkafka_(\w+)(?:\{[^}]*\})? (\S+)$", re.MULTILINE)
 
 Metrics = Mapping[str, Any]
@@ -50,14 +48,13 @@ def summary(nodes: Sequence[Metrics | None]) -> str:
 
 def _metrics_of(place: NodePlace) -> Metrics | None:
     """The sum of each metric over its labels."""
-    connection = http.client.HTTPConnection(HOST, place.ports.http, timeout=_TIMEOUT_S)
+    from raftkafka.client.http_request import HttpError, HttpLimits, HttpRequest, origin, send
+
+    request = HttpRequest(url=origin("http", HOST, place.ports.http) + "/metrics")
     try:
-        connection.request("GET", "/metrics")
-        text = connection.getresponse().read().decode()
-    except (OSError, http.client.HTTPException):
+        text = send(request, HttpLimits(total_s=5.0, wait_s=1.0, response_bytes=256 << 20)).body.decode()
+    except HttpError:
         return None
-    finally:
-        connection.close()
     found: dict[str, float] = {}
     for name, value in _SAMPLE.findall(text):
         found[name] = found.get(name, 0.0) + float(value)

@@ -1,0 +1,280 @@
+"""The limits of HTTP requests, in the shared module and for each of its callers."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+import threading
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from datetime import UTC, datetime
+from socketserver import StreamRequestHandler, ThreadingTCPServer
+from types import SimpleNamespace
+
+import pytest
+
+from raftkafka.adapters import oauth
+from raftkafka.cli.pod import kubernetes_api
+from raftkafka.cli.up.processes import readiness_at
+from raftkafka.cli.up.status import _metrics_of
+from raftkafka.client.connection import tokens
+from raftkafka.client.http_request import (
+    HttpError,
+    HttpLimits,
+    HttpRequest,
+    origin,
+    read_file_url,
+    send,
+    send_in_thread,
+)
+from raftkafka.model.api.links import SourceTokens
+from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.settings.sasl import OAuthSettings
+from raftkafka.schemas import transport
+from raftkafka.schemas.errors import RegistryError
+from raftkafka.security.authority import issue, new_authority
+from tests.support.issuers import key_set, published
+
+LIMITS = HttpLimits(total_s=60, wait_s=60, response_bytes=1_000)
+INDIRECT = replace(LIMITS, is_direct=False)
+OK = b"HTTP/1.1 200 OK\r\n\r\n"
+CHUNKED = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+TOKEN = OK + b'{"access_token": "t"}'
+
+
+def redirect(url):
+    return f"HTTP/1.1 302 Found\r\nLocation: {url}\r\n\r\n".encode()
+
+
+class Handler(StreamRequestHandler):
+    def handle(self):
+        server = self.server
+        head = b""
+        with suppress(OSError):
+            for line in self.rfile:
+                head += line
+                if line == b"\r\n":
+                    break
+            length = head.partition(b"Content-Length: ")[2].partition(b"\r")[0]
+            server.requests.append((head + self.rfile.read(int(length or 0))).decode())
+            self.wfile.write(server.response)
+            while server.drip is not None and not server.is_closing.wait(0.01):
+                self.wfile.write(server.drip)
+        server.has_ended.set()
+
+
+@contextmanager
+def serving(response, *, drip=None, tls=None):
+    """A server on loopback that sends `response`, and then `drip` again and again."""
+    with ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
+        if tls is not None:
+            server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+        vars(server).update(response=response, drip=drip, requests=[], port=server.server_address[1])
+        vars(server).update(is_closing=threading.Event(), has_ended=threading.Event())
+        server.url = origin("https" if tls else "http", "127.0.0.1", server.port)
+        thread = threading.Thread(target=server.serve_forever, args=(0.005,))
+        thread.start()
+        try:
+            yield server
+        finally:
+            server.is_closing.set()
+            server.shutdown()
+            thread.join()
+
+
+@pytest.fixture(autouse=True)
+def no_proxies(monkeypatch):
+    for name in ("http_proxy", "https_proxy", "no_proxy"):
+        monkeypatch.delenv(name, raising=False)
+        monkeypatch.delenv(name.upper(), raising=False)
+
+
+@pytest.fixture
+def tls(tmp_path):
+    """The contexts of a server and a client. `ca.crt` has their authority, and `own.pem` a key with its certificate."""
+    authority = new_authority("authority", datetime.now(UTC))
+    issued = issue(authority, "server", datetime.now(UTC), hosts=["127.0.0.1"], days=1)
+    (tmp_path / "ca.crt").write_bytes(authority.certificate)
+    (tmp_path / "own.pem").write_bytes(issued.key + issued.certificate)
+    server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    server.load_cert_chain(tmp_path / "own.pem")
+    return SimpleNamespace(server=server, client=ssl.create_default_context(cafile=tmp_path / "ca.crt"))
+
+
+@pytest.mark.parametrize("start", [b"HTTP/1.1 200 OK\r\nSlow: ", OK], ids=["headers", "body"])
+@pytest.mark.parametrize("has_tls", [False, True])
+def test_the_deadline_ends_a_response_that_drips(start, has_tls, tls):
+    dripping = serving(start, drip=b"x", tls=tls.server if has_tls else None)
+    with dripping as server, pytest.raises(HttpError, match="no answer in time"):
+        send(HttpRequest(url=server.url, tls=tls.client), replace(LIMITS, total_s=0.1))
+
+
+def test_the_deadline_covers_the_tunnel_of_a_proxy(monkeypatch):
+    with serving(b"HTTP/1.1 200 ", drip=b"x") as proxy, serving(OK) as server:
+        monkeypatch.setenv("https_proxy", proxy.url)
+        with pytest.raises(HttpError, match="no answer in time"):
+            send(HttpRequest(url=server.url.replace("http", "https")), replace(INDIRECT, total_s=0.1))
+
+
+def test_a_silent_server_gets_only_the_shorter_wait():
+    with serving(OK, drip=b"") as server, pytest.raises(HttpError, match="no answer in time"):
+        send(HttpRequest(url=server.url), replace(LIMITS, total_s=3_600, wait_s=0.05))
+
+
+async def test_a_cancelled_request_closes_its_connection():
+    limits = replace(LIMITS, total_s=3_600, response_bytes=1 << 20)
+    with serving(OK, drip=b"x") as server:
+        request = asyncio.create_task(send_in_thread(HttpRequest(url=server.url), limits))
+        while not server.requests:
+            await asyncio.sleep(0.005)
+        request.cancel()
+        assert await asyncio.to_thread(server.has_ended.wait, 60)
+
+
+@pytest.mark.parametrize(
+    ("response", "reason"),
+    [
+        (OK + bytes(1_000), "more than 1000 bytes"),
+        (b"HTTP/1.1 200 OK\r\nLong: " + b"x" * 1_000 + b"\r\n\r\n", "more than 1000 bytes"),
+        (CHUNKED + b"1\r\nx\r\n" * 200 + b"0\r\n\r\n", "more than 1000 bytes"),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: 999999999999999\r\n\r\nx", "incomplete"),
+        (CHUNKED + b"5\r\nx", "incomplete"),
+        (b"secret\r\n", "^its answer is not HTTP, or is incomplete$"),
+    ],
+    ids=["body", "headers", "chunks", "announced", "cut", "foreign"],
+)
+def test_a_large_or_broken_response_is_refused(response, reason):
+    with serving(response) as server, pytest.raises(HttpError, match=reason):
+        send(HttpRequest(url=server.url), LIMITS)
+
+
+def test_a_response_of_exactly_the_limit_is_read():
+    with serving(OK.ljust(1_000)) as server:
+        assert len(send(HttpRequest(url=server.url), LIMITS).body) == 1_000 - len(OK)
+
+
+def test_files_and_servers_are_not_confused(tmp_path):
+    (tmp_path / "file").write_bytes(b"12345")
+    url = (tmp_path / "file").as_uri()
+    assert read_file_url(url, 3) == b"123"
+    with pytest.raises(HttpError, match="must begin with https"):
+        send(HttpRequest(url=url), INDIRECT)
+    with serving(redirect(url)) as server:
+        with pytest.raises(HttpError, match="302: the redirect cannot be followed"):
+            send(HttpRequest(url=server.url), INDIRECT)
+        with pytest.raises(ValueError, match="must begin with file:"):
+            read_file_url(server.url, 3)
+
+
+def test_a_redirect_does_not_leave_tls(tls):
+    with serving(OK) as plain, serving(redirect(plain.url), tls=tls.server) as server:
+        assert send(HttpRequest(url=server.url, tls=tls.client), INDIRECT).status == 302
+        assert plain.requests == []
+
+
+def test_both_certificates_are_checked(tls, tmp_path):
+    tls.server.verify_mode = ssl.CERT_REQUIRED
+    tls.server.load_verify_locations(tmp_path / "ca.crt")
+    with serving(OK, tls=tls.server) as server:
+        with pytest.raises(HttpError, match="CERTIFICATE_VERIFY_FAILED"):
+            send(HttpRequest(url=server.url), LIMITS)
+        with pytest.raises(HttpError):
+            send(HttpRequest(url=server.url, tls=tls.client), LIMITS)
+        tls.client.load_cert_chain(tmp_path / "own.pem")
+        assert send(HttpRequest(url=server.url, tls=tls.client), LIMITS).status == 200
+
+
+def test_errors_quote_no_secret():
+    with serving(OK) as server:
+        for request in (
+            HttpRequest(url=server.url, headers=[("Authorization", "secret\nMore: 1")]),
+            HttpRequest(url=f"{server.url}/?a secret"),
+        ):
+            with pytest.raises(HttpError) as raised:
+                send(request, LIMITS)
+            assert "secret" not in f"{raised.value} {request}"
+
+
+def test_an_ipv6_address_gets_brackets():
+    assert origin("http", "::1", 80) == origin("http", "[::1]", 80) == "http://[::1]:80"
+
+
+# The callers
+
+
+def token_from(url, timeout_ms=60_000):
+    request = SourceTokens(url=url, headers=(("Authorization", "secret"),), body=b"secret", timeout_ms=timeout_ms)
+    return tokens.token_provider_of(request, None)()
+
+
+async def test_tokens_follow_proxies_and_redirects_without_the_secret(monkeypatch):
+    with serving(TOKEN) as other, serving(redirect(other.url)) as server:
+        assert await token_from(server.url) == "t"
+        assert server.requests[0].count("secret") == 2
+        assert "secret" not in other.requests[0]
+        monkeypatch.setenv("http_proxy", other.url)
+        assert await token_from(server.url) == "t"
+        assert other.requests[1].startswith(f"POST {server.url}")
+
+
+async def test_tokens_are_limited_in_time_and_size():
+    with serving(TOKEN, drip=b" ") as server, pytest.raises(ConfigurationError, match="no answer in time"):
+        await token_from(server.url, timeout_ms=40)
+    too_large = TOKEN.ljust(tokens.ANSWER_BYTES_MAX + 1)
+    with serving(too_large) as server, pytest.raises(ConfigurationError, match="more than"):
+        await token_from(server.url)
+
+
+def test_key_sets_follow_proxies_and_redirects_within_their_limits(monkeypatch):
+    def read(url):
+        return oauth.TokenCheck(OAuthSettings(jwks_url=url))._read()
+
+    keys = OK + key_set(published("P-256"))
+    with serving(keys) as other, serving(redirect(other.url)) as server:
+        assert read(server.url)
+        monkeypatch.setenv("http_proxy", other.url)
+        assert read(server.url)
+        assert len(server.requests) == 1
+        other.response = keys.ljust(oauth.KEYS_MAX_BYTES + 1)
+        with pytest.raises(HttpError, match="more than"):
+            read(server.url)
+
+
+async def test_a_registry_that_drips_gets_a_limited_time_and_number_of_requests():
+    with serving(OK, drip=b" ") as server:
+        ask = transport.http_transport(server.url, timeout_s=3_600)
+        waiting = [asyncio.ensure_future(ask("GET", "/subjects", b"")) for _ in range(transport.REQUESTS_MAX + 1)]
+        while len(server.requests) < transport.REQUESTS_MAX:
+            await asyncio.sleep(0.005)
+        with pytest.raises(RegistryError, match="no answer in time"):
+            await transport.http_transport(server.url, timeout_s=0.1)("GET", "/other", b"")
+        assert sum("/subjects" in each for each in server.requests) == transport.REQUESTS_MAX
+        for each in waiting:
+            each.cancel()
+        await asyncio.wait(waiting)
+
+
+def test_probes_of_nodes_use_no_proxy_and_no_redirect(monkeypatch):
+    with serving(OK + b"raftkafka_connections 1") as other, serving(redirect(other.url) + b"x" * 2_000) as server:
+        monkeypatch.setenv("http_proxy", other.url)
+        assert readiness_at("127.0.0.1", server.port) == "x" * 1_000
+        assert _metrics_of(SimpleNamespace(ports=SimpleNamespace(http=server.port))) == {}
+        assert other.requests == []
+
+
+def test_kubernetes_gets_its_token_directly_and_over_verified_tls(tls, tmp_path, monkeypatch):
+    (tmp_path / "token").write_text("secret")
+    monkeypatch.setattr(kubernetes_api, "_ACCOUNT", tmp_path)
+    with serving(OK) as other, serving(OK + b"[1]", tls=tls.server) as server:
+        monkeypatch.setenv("https_proxy", other.url)
+        environment = {"KUBERNETES_SERVICE_HOST": "127.0.0.1", "KUBERNETES_SERVICE_PORT": str(server.port)}
+        assert kubernetes_api.call("PATCH", "/a?b", environment, {}, "merge-patch+json") == [1]
+        for part in ("PATCH /a?b ", "Bearer secret\r\n", "application/merge-patch+json\r\n", "\r\n\r\n{}"):
+            assert part in server.requests[0]
+        server.response = redirect(other.url)
+        with pytest.raises(kubernetes_api.KubernetesError, match="302 Found"):
+            kubernetes_api.read_object("/a", environment)
+        (tmp_path / "ca.crt").write_bytes(new_authority("other", datetime.now(UTC)).certificate)
+        with pytest.raises(kubernetes_api.KubernetesError, match="CERTIFICATE_VERIFY_FAILED"):
+            kubernetes_api.read_object("/a", environment)
+        assert other.requests == []
