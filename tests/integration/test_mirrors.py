@@ -8,8 +8,8 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.links.controller import link_controller as follower
-from raftkafka.broker.links.controller.metadata import stops
+from raftkafka.broker.links.controller import link_controller
+from raftkafka.broker.links.controller.metadata import topic_stopper
 from raftkafka.broker.links.controller.promotion import promotion
 from raftkafka.client import Admin, Consumer, NewPartitions, OffsetAndMetadata, Producer, TopicPartition
 from raftkafka.client.admin.configs import ConfigResource
@@ -73,7 +73,11 @@ class Sites:
 
 @pytest.fixture
 async def sites(monkeypatch):
-    for module, name in ((follower, "INTERVAL_S"), (follower, "SLOW_INTERVAL_S"), (stops, "SUSPICION_S")):
+    for module, name in (
+        (link_controller, "INTERVAL_S"),
+        (link_controller, "SLOW_INTERVAL_S"),
+        (topic_stopper, "SUSPICION_S"),
+    ):
         monkeypatch.setattr(module, name, 0.02)
     async with AsyncExitStack() as stack:
         there = await stack.enter_async_context(Cluster(topics={"t": 1}, properties=SMALL))

@@ -11,7 +11,7 @@ import pytest
 from raftkafka.adapters.raft.network import Network
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.links import selection
+from raftkafka.broker.links.controller import selection
 from raftkafka.broker.replication.leader_connection import LeaderLink
 from raftkafka.client import Admin, Producer
 from raftkafka.model.api.links import LinkSettings

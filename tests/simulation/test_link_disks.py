@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from raftkafka.broker.links.leader.intake import DISK_FULL
+from raftkafka.broker.links.leader.broker_copies import DISK_FULL
 from raftkafka.client import Admin, NewTopic, Producer, TopicPartition
 from raftkafka.model.api.links import LinkSettings
 from tests.simulation.world import World

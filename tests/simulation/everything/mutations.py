@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from raftkafka.broker.authorization.authorizer import Authorizer
-from raftkafka.broker.links.controller.metadata.rights import Rights
+from raftkafka.broker.links.controller.metadata.acls_and_quotas import AclsAndQuotas
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.metadata.commands import RemoveAcl
 from raftkafka.storage.cleanup import compaction
@@ -58,7 +58,7 @@ def copy_no_revocations() -> Bug:
     def make(original: Any) -> Any:
         return lambda *given: [each for each in original(*given) if not isinstance(each, RemoveAcl)]
 
-    return _replaced(Rights, "_audited", make)
+    return _replaced(AclsAndQuotas, "_audited", make)
 
 
 HUNTS = Hunts(

@@ -9,7 +9,7 @@ from typing import Any
 
 from raftkafka.broker.links.controller.metadata.groups import Groups
 from raftkafka.broker.links.controller.promotion import verification
-from raftkafka.broker.links.controller.promotion.switch import Switch
+from raftkafka.broker.links.controller.promotion.planned import PlannedPromotion
 from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.links.leader.gaps import Sightings
 from raftkafka.broker.partitions.partition import Partition
@@ -72,8 +72,8 @@ def take_writes_while_sealed() -> Bug:
 def promote_with_a_lag() -> Bug:
     """A promotion does not compare the ends of the logs."""
 
-    async def only_ask(follower: Any, cluster: Any, topics: Any, quiet_ms: int) -> Any:
-        return await follower.progress.ask_leaders(topics)
+    async def only_ask(controller: Any, cluster: Any, topics: Any, quiet_ms: int) -> Any:
+        return await controller.progress.ask_leaders(topics)
 
     return _all(
         _replaced(verification, "check_quiet", lambda _: only_ask),
@@ -83,7 +83,7 @@ def promote_with_a_lag() -> Bug:
 
 def skip_the_last_offsets() -> Bug:
     """A promotion relies on the group offsets of the last round."""
-    return _replaced(Switch, "_copy_last_offsets", lambda _: _skip)
+    return _replaced(PlannedPromotion, "_copy_last_offsets", lambda _: _skip)
 
 
 def copy_offsets_beyond_the_end() -> Bug:

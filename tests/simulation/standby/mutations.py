@@ -6,9 +6,9 @@ from dataclasses import replace
 from math import inf
 from typing import Any
 
-from raftkafka.broker.links.controller.metadata import right_words
-from raftkafka.broker.links.controller.metadata.rights import Rights
-from raftkafka.broker.links.controller.status import description
+from raftkafka.broker.links.controller.metadata import acl_quota_messages
+from raftkafka.broker.links.controller.metadata.acls_and_quotas import AclsAndQuotas
+from raftkafka.broker.links.controller.status import standstills
 from raftkafka.broker.links.controller.status.progress import Progress
 from raftkafka.metadata.applying import mirroring
 from raftkafka.metadata.decide import acls
@@ -27,14 +27,14 @@ def remove_what_the_source_lacks() -> Bug:
     """A link also removes the ACLs that its source has never had."""
 
     def make(original: Any) -> Any:
-        def planned(self: Rights, image: Any, theirs: Any) -> Any:
+        def planned(self: AclsAndQuotas, image: Any, theirs: Any) -> Any:
             if isinstance(theirs, SourceAcls):
                 theirs = replace(theirs, inherited=dict.fromkeys(image.acls))
             return original(self, image, theirs)
 
         return planned
 
-    return _replaced(Rights, "_planned", make)
+    return _replaced(AclsAndQuotas, "_planned", make)
 
 
 def hide_the_inheritance() -> Bug:
@@ -45,20 +45,20 @@ def hide_the_inheritance() -> Bug:
 def skip_the_last_rights() -> Bug:
     """A promotion relies on the rights of the last round."""
 
-    async def finish(self: Rights) -> list[str]:
+    async def finish(self: AclsAndQuotas) -> list[str]:
         return []
 
-    return _replaced(Rights, "finish", lambda _: finish)
+    return _replaced(AclsAndQuotas, "finish", lambda _: finish)
 
 
 def name_no_extra_rights() -> Bug:
     """A link says nothing of the rights that only this cluster has."""
-    return _replaced(right_words, "extras", lambda _: lambda noun, told: [])
+    return _replaced(acl_quota_messages, "extras", lambda _: lambda noun, told: [])
 
 
 def give_no_reasons() -> Bug:
     """A status says nothing of single partitions."""
-    return _replaced(description, "_why_not_advancing", lambda _: lambda *given: None)
+    return _replaced(standstills, "why_not_advancing", lambda _: lambda *given: None)
 
 
 def show_no_lag() -> Bug:

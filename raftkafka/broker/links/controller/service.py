@@ -15,11 +15,11 @@ from raftkafka.broker.controller.service import Routes, Served, Service
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.links.controller.link_controller import LinkController
-from raftkafka.broker.links.controller.promotion.switch import Switch
-from raftkafka.broker.links.controller.promotion.takeover import Takeover
+from raftkafka.broker.links.controller.promotion.forced import ForcedPromotion
+from raftkafka.broker.links.controller.promotion.planned import PlannedPromotion
+from raftkafka.broker.links.controller.selection import Selection
 from raftkafka.broker.links.controller.status.description import described
 from raftkafka.broker.links.controller.survey import Survey
-from raftkafka.broker.links.selection import Selection
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.decide import links as decide
@@ -39,46 +39,46 @@ _T = TypeVar("_T")
 
 
 class Links(Service):
-    def __init__(self, site: ControllerContext) -> None:
-        self._site = site
-        self._followers: dict[str, LinkController] = {}
+    def __init__(self, context: ControllerContext) -> None:
+        self._context = context
+        self._controllers: dict[str, LinkController] = {}
         self._is_active = False
-        site.store.subscribe(self._on_change)
+        context.store.subscribe(self._on_change)
 
     def routes(self) -> Routes:
         return dict.fromkeys(get_args(api.LinkRequest), Served(serve=self.handle))
 
     def begin(self) -> None:
         self._is_active = True
-        self._follow(self._site.store.image)
-        for each in self._followers.values():
+        self._follow(self._context.store.image)
+        for each in self._controllers.values():
             each.progress.doubt()
 
     def end(self) -> None:
         self._is_active = False
-        while self._followers:
-            self._followers.popitem()[1].stop()
+        while self._controllers:
+            self._controllers.popitem()[1].stop()
 
     def described(self) -> tuple[api.DescribedLink, ...]:
         """From memory; empty unless this node is the controller. May pause."""
-        return tuple([described(each, api.DescribeLinks()) for _, each in sorted(self._followers.items())])
+        return tuple([described(each, api.DescribeLinks()) for _, each in sorted(self._controllers.items())])
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         if changes.links and self._is_active:
             self._follow(image)
 
     def _follow(self, image: Image) -> None:
-        before = {name: each for name, each in self._followers.items() if image.links.get(name) != each.link}
+        before = {name: each for name, each in self._controllers.items() if image.links.get(name) != each.link}
         for name in before:
-            with background.contained(TaskKind.LINK_FOLLOWER, of=name):
-                self._followers.pop(name).stop()
+            with background.contained(TaskKind.LINK_FOLLOWER, of=f"link {name!r}"):
+                self._controllers.pop(name).stop()
         for name, link in image.links.items():
-            if name not in self._followers:
-                with background.contained(TaskKind.LINK_FOLLOWER, of=name):
-                    follower = self._followers[name] = LinkController(self._site, link)
+            if name not in self._controllers:
+                with background.contained(TaskKind.LINK_FOLLOWER, of=f"link {name!r}"):
+                    controller = self._controllers[name] = LinkController(self._context, link)
                     if name in before:
-                        follower.succeed(before[name])
-                    follower.start()
+                        controller.succeed(before[name])
+                    controller.start()
 
     async def handle(self, request: api.LinkRequest, *, submit: Callable[[Decide], Awaitable[Response]]) -> Response:
         """`submit` checks the caller's rights when a change is decided.
@@ -86,12 +86,12 @@ class Links(Service):
         Raises:
             ApiError: NOT_CONTROLLER, or the caller has lost its right.
         """
-        site = replace(self._site, submit=submit)
+        context = replace(self._context, submit=submit)
         try:
-            if (level := site.store.image.feature_level) < LINKS and not isinstance(request, api.DescribeLinks):
+            if (level := context.store.image.feature_level) < LINKS and not isinstance(request, api.DescribeLinks):
                 text = f"Links need feature level {LINKS}, and the cluster has {level}: run rk cluster upgrade."
                 raise ApiError(ErrorCode.UNSUPPORTED_VERSION, text)
-            return await self._serve(site, request)
+            return await self._serve(context, request)
         except ApiError as error:
             if not self._is_active:
                 raise ApiError(ErrorCode.NOT_CONTROLLER, "this node is no longer the controller") from error
@@ -99,7 +99,7 @@ class Links(Service):
             refusal: Response = kind(error_code=error.code, error_message=error.message[:30_000])
             return refusal
 
-    async def _serve(self, site: ControllerContext, request: api.LinkRequest) -> Response:
+    async def _serve(self, context: ControllerContext, request: api.LinkRequest) -> Response:
         match request:
             case api.CheckLink(settings=None):
                 running = self._running(request.name)
@@ -107,36 +107,36 @@ class Links(Service):
             case api.CheckLink(settings=api.LinkSettings() as settings):
                 return await self._examined(self._new_link(request.name, settings, request.access), Survey.run)
             case api.CreateLink():
-                return await self._create(site, request)
+                return await self._create(context, request)
             case api.AlterLink():
-                return await self._alter(site, request)
+                return await self._alter(context, request)
             case api.DeleteLink():
-                may_delete = site.live.file.delete_topic_enable
-                await site.commit(lambda image: decide.delete_link(image, request, delete_topic_enable=may_delete))
-                self._confirm(request.name not in site.store.image.links)
+                may_delete = context.live.file.delete_topic_enable
+                await context.commit(lambda image: decide.delete_link(image, request, delete_topic_enable=may_delete))
+                self._confirm(request.name not in context.store.image.links)
                 return api.DeleteLinkResponse()
             case api.DescribeLinks():
                 return await self._describe(request)
             case _:
                 assert isinstance(request, api.PromoteLink)
-                promotion = Takeover if request.force else Switch
-                return await promotion(self._follower(request.name), request, site.commit).run()
+                promotion = ForcedPromotion if request.force else PlannedPromotion
+                return await promotion(self._controller(request.name), request, context.commit).run()
 
-    def _follower(self, name: str) -> LinkController:
-        if name not in self._followers:
+    def _controller(self, name: str) -> LinkController:
+        if name not in self._controllers:
             raise decide.no_link(name)
-        return self._followers[name]
+        return self._controllers[name]
 
     def _running(self, name: str) -> LinkController:
-        follower = self._follower(name)
-        if follower.link.state is api.LinkState.PROMOTED:
+        controller = self._controller(name)
+        if controller.link.state is api.LinkState.PROMOTED:
             raise ApiError(ErrorCode.POLICY_VIOLATION, f"link {name!r} is promoted, and follows its source no more")
-        return follower
+        return controller
 
     def _new_link(self, name: str, settings: api.LinkSettings, access: api.SourceAccess) -> Link:
         decide.check_settings(settings)
         protocol = ("SASL_" if access.sasl_mechanism else "") + ("SSL" if access.tls else "PLAINTEXT")
-        sealed = self._site.sources.seal(access)
+        sealed = self._context.sources.seal(access)
         return Link(
             name=name, settings=settings, sealed_access=sealed, security_protocol=protocol, source_cluster_id=""
         )
@@ -144,20 +144,20 @@ class Links(Service):
     async def _examined(self, link: Link, step: Callable[[Survey], Awaitable[_T]]) -> _T:
         # A node's first link has just imported the cipher, and now imports RE2. Each gets a turn of its own.
         await sleep(0)
-        follower = LinkController(self._site, link)
+        controller = LinkController(self._context, link)
         try:
-            follower.selection.check()
+            controller.selection.check()
             async with asyncio.timeout(SURVEY_S):
-                return await step(Survey(follower))
+                return await step(Survey(controller))
         except TimeoutError:
             text = f"{link.settings.bootstrap_servers} has not answered all questions within {SURVEY_S:g} s"
             raise ApiError(ErrorCode.NETWORK_EXCEPTION, text) from None
         finally:
-            follower.stop()
+            controller.stop()
 
-    async def _create(self, site: ControllerContext, request: api.CreateLink) -> api.CreateLinkResponse:
+    async def _create(self, context: ControllerContext, request: api.CreateLink) -> api.CreateLinkResponse:
         link = self._new_link(request.name, request.settings, request.access)
-        decide.create_link(site.store.image, link)  # refuses a bad name before the source is asked
+        decide.create_link(context.store.image, link)  # refuses a bad name before the source is asked
         existing: list[str] = []
         found = await self._examined(link, lambda survey: survey.run(existing))
         response = api.CreateLinkResponse(
@@ -170,22 +170,22 @@ class Links(Service):
         if found.findings and (first := found.findings[0]).error_code:
             return replace(response, error_code=first.error_code, error_message=first.message)
         link = replace(link, source_cluster_id=found.source_cluster_id)
-        await site.commit(lambda image: decide.create_link(image, link))
-        self._confirm(link.name in self._followers)
-        follower = self._followers[link.name]
+        await context.commit(lambda image: decide.create_link(image, link))
+        self._confirm(link.name in self._controllers)
+        controller = self._controllers[link.name]
         with suppress(ApiError, TimeoutError):  # the follower goes on, and reports what fails
             async with asyncio.timeout(FIRST_TOPICS_S):
-                await follower.follow_topics(continues_logs=True)
+                await controller.follow_topics(continues_logs=True)
         with suppress(ApiError, TimeoutError):  # a site that returns must not keep revoked rights for a whole round
             async with asyncio.timeout(FIRST_ACLS_S):
-                await follower.rights.follow_acls()
+                await controller.acls_and_quotas.follow_acls()
         for name in existing:
             # Only this request takes over a topic with records, so the client must repeat it.
-            if not decide.has_mirror(site.store.image, link.name, name):
+            if not decide.has_mirror(context.store.image, link.name, name):
                 raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"topic {name!r} is not taken over yet; repeat the command")
         return response
 
-    async def _alter(self, site: ControllerContext, request: api.AlterLink) -> api.AlterLinkResponse:
+    async def _alter(self, context: ControllerContext, request: api.AlterLink) -> api.AlterLinkResponse:
         before = link = self._running(request.name).link
         if request.settings is not None:
             decide.check_settings(request.settings)
@@ -202,16 +202,16 @@ class Links(Service):
             await self._examined(link, Survey.reach)
         if request.is_paused is not None:
             link = replace(link, state=api.LinkState.PAUSED if request.is_paused else api.LinkState.ACTIVE)
-        await site.commit(lambda image: decide.alter_link(image, link, retries=request.is_paused is False))
-        after = site.store.image.links.get(link.name)
+        await context.commit(lambda image: decide.alter_link(image, link, retries=request.is_paused is False))
+        after = context.store.image.links.get(link.name)
         self._confirm(after is not None and replace(after, epoch=link.epoch) == link)
         return api.AlterLinkResponse()
 
     async def _describe(self, request: api.DescribeLinks) -> api.DescribeLinksResponse:
-        names = sorted(self._followers) if request.name is None else [request.name]
-        followers = [self._follower(each) for each in names]
-        await asyncio.gather(*[each.measure() for each in followers])
-        links = await in_slices(lambda: [described(each, request) for each in followers])
+        names = sorted(self._controllers) if request.name is None else [request.name]
+        controllers = [self._controller(each) for each in names]
+        await asyncio.gather(*[each.measure() for each in controllers])
+        links = await in_slices(lambda: [described(each, request) for each in controllers])
         self._confirm(self._is_active)
         return api.DescribeLinksResponse(links=tuple(links))
 

@@ -11,9 +11,9 @@ from contextlib import suppress
 
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.links.completeness import Completeness
-from raftkafka.broker.links.leader.copier import LinkCopier
+from raftkafka.broker.links.leader.completeness import Completeness
 from raftkafka.broker.links.leader.copy import Copy
+from raftkafka.broker.links.leader.link_copier import LinkCopier
 from raftkafka.broker.links.leader.log_ends import LogEnd, log_ends
 from raftkafka.broker.links.leader.quiet_copies import QuietCopies
 from raftkafka.broker.links.leader.standstill import FEW_REPLICAS

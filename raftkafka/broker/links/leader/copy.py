@@ -12,11 +12,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from raftkafka.broker.links.completeness import Completeness
-from raftkafka.broker.links.leader.extension import Extension
+from raftkafka.broker.links.divergence import diverged
+from raftkafka.broker.links.leader.completeness import Completeness
+from raftkafka.broker.links.leader.log_extension import LogExtension
 from raftkafka.broker.links.leader.lost_markers import LostMarkers, UnknownOutcomeError
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.links import Mirror
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_OFFSET, Offset, TimestampMs
 from raftkafka.model.slices import pause
@@ -24,8 +26,7 @@ from raftkafka.ports.source import Received, TopicPartitionTuple, Wanted
 from raftkafka.record.copying import filler, is_same_batch, is_stand_in, pieces
 from raftkafka.record.header import BatchHeader, read_header
 
-RETRY_MIN_S: Final = 0.05
-RETRY_MAX_S: Final = 3.0
+RETRIES: Final = Backoff(first_s=0.05, max_s=3.0)
 
 
 class Copy:
@@ -57,7 +58,7 @@ class Copy:
         self.completeness = completeness or Completeness(partition.log)
         self._extension = self._new_extension()
         self._can_mark = can_mark
-        self._retry_s = RETRY_MIN_S
+        self._failures = 0
         self._now_ms = now_ms
         self._asked_ms = now_ms()
         """The next answer is not older than this. It may have waited in a socket, so its arrival does not count."""
@@ -67,8 +68,8 @@ class Copy:
         self._verified_start = 0
         """The source's log start when it was last known to continue this log. It outlasts a failure, such as a full disk."""
 
-    def _new_extension(self) -> Extension:
-        return Extension(self.partition.log, self.leader_epoch, append=self._append, abort=self._abort)
+    def _new_extension(self) -> LogExtension:
+        return LogExtension(self.partition.log, self.leader_epoch, append=self._append, abort=self._abort)
 
     @property
     def markers(self) -> LostMarkers:
@@ -113,7 +114,8 @@ class Copy:
     def failed(self, problem: str, now: float) -> None:
         self._verified_start = self._start_to_follow
         self.problem, self.is_fetching, self.is_verified = problem, False, False
-        self.retry_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
+        self._failures += 1
+        self.retry_at = now + RETRIES.delay_s(self._failures)
 
     def begin(self, last: BatchHeader | None, *, source_epoch: int, source_start: int) -> None:
         """Prepare to fetch from a leader of the source. `last` is as `log_ends` tells it."""
@@ -163,7 +165,8 @@ class Copy:
             self.completeness.note(self.source_start, self.source_end, asked_ms)
         has_advanced = log.log_end_offset > before or (search is not None and len(received.records))
         if has_advanced or self.next_offset >= self.source_end:
-            self.problem, self._retry_s = None, RETRY_MIN_S
+            self.problem = None
+            self._failures = 0
 
     def skip_to_end(self, seen_ms: int) -> None:
         """Fill the gap that `EndGap` has proved, and that the source has had since `seen_ms`. Raises as `take`.
@@ -246,10 +249,3 @@ class Copy:
 def _compacted(place: TopicPartitionTuple, event: UnknownOutcomeError) -> str:
     behind = "the link was behind for longer than delete.retention.ms"
     return f"{behind}, and the source has compacted partition {place[1]} where {event}"
-
-
-def diverged(place: TopicPartitionTuple, offset: int) -> str:
-    return (
-        f"the source has other records at offset {offset} of partition {place[1]}: it has truncated its log, or the "
-        "topic was created again"
-    )

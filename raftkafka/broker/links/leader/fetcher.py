@@ -10,12 +10,19 @@ from __future__ import annotations
 import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 from typing import Final
 
+from raftkafka.broker.jobs import runner
+from raftkafka.broker.links.leader.broker_copies import (
+    HUNG_S,
+    RESPONSE_BYTES_MAX,
+    WAIT_S,
+    BrokerCopies,
+    Pace,
+    is_behind,
+)
 from raftkafka.broker.links.leader.copy import Copy
-from raftkafka.broker.links.leader.intake import HUNG_S, RESPONSE_BYTES_MAX, WAIT_S, Intake, Pace, is_behind
-from raftkafka.broker.links.leader.rotation import Rotation
+from raftkafka.broker.links.leader.serving_order import ServingOrder
 from raftkafka.broker.links.leader.stragglers import STARVED, Stragglers
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError
@@ -47,15 +54,18 @@ class SourceFetcher:
         self,
         open_stream: Callable[[], FetchStream],
         *,
+        link_name: str,
         throttle: Callable[[], Throttle | None],
         give_back: Callable[[Copy, str], None],
         start_moved: Callable[[Copy], object],
     ) -> None:
-        self._intake = Intake(give_back=give_back, start_moved=start_moved, removed=self._removed)
-        self.copies = self._intake.copies
+        self._broker_copies = BrokerCopies(give_back=give_back, start_moved=start_moved, removed=self._removed)
+        self.copies = self._broker_copies.copies
         self._stream = open_stream()
-        self._stragglers = Stragglers(open_stream(), self._intake, throttle=throttle, release=self._admit)
-        self._rotation = Rotation()
+        self._stragglers = Stragglers(
+            open_stream(), self._broker_copies, link_name=link_name, throttle=throttle, release=self._admit
+        )
+        self._order = ServingOrder()
         self._throttle = throttle
         self._asked: dict[TopicPartitionTuple, Copy] = {}
         """The copies in the session. A response belongs to these, whatever has happened to `copies` meanwhile."""
@@ -72,12 +82,12 @@ class SourceFetcher:
         return self._stream.is_throttled
 
     def add(self, copy: Copy, pace: Pace) -> None:
-        self._intake.add(copy, pace)
+        self._broker_copies.add(copy, pace)
         self._admit(copy)
 
     def remove(self, copy: Copy) -> bool:
         """False if the copy is not here."""
-        return self._intake.remove(copy)
+        return self._broker_copies.remove(copy)
 
     def _admit(self, copy: Copy) -> None:
         self._due[copy.place] = None
@@ -88,7 +98,7 @@ class SourceFetcher:
         self._leave_session(copy)
 
     def _leave_session(self, copy: Copy) -> None:
-        self._rotation.forget(copy)
+        self._order.forget(copy)
         self._asked.pop(copy.place, None)
         self._due[copy.place] = None
 
@@ -97,6 +107,7 @@ class SourceFetcher:
         try:
             while self.copies:
                 await self._round()
+                runner.progressed()
         except ApiError as error:
             self._stragglers.stop()
             await in_slices(self._fail_all, error.message)
@@ -108,23 +119,21 @@ class SourceFetcher:
         max_bytes = self._response.bytes
         if (throttle := self._throttle()) is not None:
             if (pause_s := throttle.pause_s(self._now())) > 0:
-                await sleep(min(pause_s, WAIT_S))  # the rate may be raised meanwhile
+                await runner.pause(min(pause_s, WAIT_S))  # the rate may be raised meanwhile
                 return
             max_bytes = min(max_bytes, throttle.rate // 4 + 1)
         self._added.clear()
         await in_slices(self._look)
-        wait_s = HELD_WAIT_S if self._due and not self._rotation.waiting else WAIT_S
+        wait_s = HELD_WAIT_S if self._due and not self._order.waiting else WAIT_S
         if not self._asked:
             self._served_at = self._now()
-            with suppress(TimeoutError):
-                async with asyncio.timeout(wait_s):
-                    await self._added.wait()
+            await runner.pause(wait_s, wake=self._added)
             return
         began = self._now()
         received = await self._fetch(wait_s, max_bytes)
         took_s = self._now() - began
         size, slow = await in_slices(self._take, received)
-        await self._intake.find_tombstones()
+        await self._broker_copies.find_tombstones()
         if throttle is not None:
             throttle.record(size, self._now())
         if took_s > GROW_WITHIN_S:
@@ -142,7 +151,7 @@ class SourceFetcher:
         except ApiError:
             if self._now() - began >= HUNG_S:
                 # In the next session, the partition that the broker cannot read would hold up the others again.
-                await in_slices(self._set_aside, list(self._rotation.waiting))
+                await in_slices(self._set_aside, list(self._order.waiting))
             raise
 
     async def _await_replicas(self, slow: list[Copy]) -> None:
@@ -155,20 +164,20 @@ class SourceFetcher:
 
     def _look(self) -> None:
         due, self._due = self._due, {}
-        count = len(due) + len(self._rotation.waiting) + 1
+        count = len(due) + len(self._order.waiting) + 1
         share = max(CONSUMER_BYTES, ROTATION_BYTES // count)
         if (throttle := self._throttle()) is not None:
             share = min(share, max(THROTTLED_SHARE_MIN_BYTES, throttle.rate * THROTTLED_ROTATION_S // count))
         for place in sliced(due):
             if (copy := self.copies.get(place)) is not None and copy not in self._stragglers and copy.is_behind_start:
-                self._intake.follow_start(copy)
+                self._broker_copies.follow_start(copy)
             if copy is None or self.copies.get(place) is not copy or copy in self._stragglers:
                 self._stream.forget(place)
             else:
                 self._ask_for(copy, share)
 
     def _ask_for(self, copy: Copy, share: int) -> None:
-        place, pace = copy.place, self._intake.paces[copy]
+        place, pace = copy.place, self._broker_copies.paces[copy]
         # A copy that waits for its replicas reads only its last batch, and only if it has records to delete (L7).
         verifies = not copy.is_verified and copy.partition.earliest_offset < copy.source_start
         if not (copy.is_ready or verifies):
@@ -188,9 +197,9 @@ class SourceFetcher:
 
     def _note_wait(self, copy: Copy) -> None:
         if is_behind(copy):
-            self._rotation.wait(copy, self._now())
+            self._order.wait(copy, self._now())
         else:
-            self._rotation.waiting.pop(copy, None)
+            self._order.waiting.pop(copy, None)
 
     def _take(self, received: dict[TopicPartitionTuple, Received]) -> tuple[int, list[Copy]]:
         """The bytes of the response, and the copies that now wait for their replicas."""
@@ -199,8 +208,8 @@ class SourceFetcher:
             size += len(each.records)
             if (copy := self._asked.get(place)) is None:
                 continue
-            if self._intake.take(copy, each) and place in self._asked:
-                self._rotation.served(copy)
+            if self._broker_copies.take(copy, each) and place in self._asked:
+                self._order.served(copy)
                 self._due[place] = None
                 if not copy.is_ready:
                     slow.append(copy)
@@ -215,7 +224,7 @@ class SourceFetcher:
         now, is_throttled = self._now(), self._stream.is_throttled
         if size or not is_throttled:
             self._served_at = now
-        if passed := self._rotation.end_round(now, is_empty=not size and not is_throttled):
+        if passed := self._order.end_round(now, is_empty=not size and not is_throttled):
             if not size:
                 self._response.lower(self._response.bytes // 2, now)
             self._set_aside(passed)
@@ -226,11 +235,11 @@ class SourceFetcher:
     def _set_aside(self, copies: Iterable[Copy], problem: str | None = None) -> None:
         for copy in sliced(copies):
             if self._asked.get(copy.place) is copy:
-                self._intake.paces[copy].is_straggler = True
+                self._broker_copies.paces[copy].is_straggler = True
                 copy.problem = problem or copy.problem
                 self._leave_session(copy)
 
     def _fail_all(self, problem: str) -> None:
         while self.copies:
             for copy in sliced(list(self.copies.values())):
-                self._intake.fail(copy, problem)
+                self._broker_copies.fail(copy, problem)

@@ -8,6 +8,7 @@ from contextlib import contextmanager, suppress
 from typing import Final, NamedTuple
 from weakref import WeakKeyDictionary
 
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.partitions.either_tier import read_cold
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
@@ -65,6 +66,7 @@ async def log_ends(partitions: Sequence[Partition]) -> dict[Partition, LogEnd]:
         while left:
             with _reading(partition := left.pop()):
                 found[partition] = await _end_of(partition)
+            runner.progressed()
 
     await in_slices(read_cached)
     await read_all(uncached)

@@ -8,14 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.background import Tasks
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.links.leader.copy import Copy
@@ -23,6 +22,7 @@ from raftkafka.broker.links.leader.end_gap import EndGap, NoProofError
 from raftkafka.broker.links.remote import Remote
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.offsets import LATEST
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError
 from raftkafka.model.ids import TimestampMs
 from raftkafka.model.slices import sliced
@@ -31,7 +31,7 @@ from raftkafka.ports.source import TopicPartitionTuple
 _log = logging.getLogger("raftkafka.links")
 
 INTERVAL_S: Final = 1.0
-RETRY_MAX_S: Final = 30.0
+RETRIES: Final = Backoff(first_s=2 * INTERVAL_S, max_s=30.0)
 PROOFS: Final = 2
 """A gap is filled after this many examinations in a row, at least INTERVAL_S apart."""
 EXAMINATIONS_MAX: Final = 16
@@ -47,7 +47,7 @@ class _Standstill:
     position: _Position
     since_ms: int
     due_at: float
-    retry_s: float = INTERVAL_S
+    failures: int = 0
     proofs: int = 0
     problem: str | None = None
 
@@ -85,7 +85,7 @@ class QuietCopies:
 
     async def _look_forever(self) -> None:
         while True:
-            await sleep(INTERVAL_S)
+            await runner.pause(INTERVAL_S)
             if idle := await in_slices(self._look):
                 with suppress(ApiError):  # the fetchers report a source that is away
                     await self._confirm(idle)
@@ -119,7 +119,7 @@ class QuietCopies:
 
     async def _examine_forever(self) -> None:
         while True:
-            await sleep(INTERVAL_S)
+            await runner.pause(INTERVAL_S)
             due = await in_slices(self._due)
             await asyncio.gather(*[self._examine_all(due) for _ in due[:EXAMINATIONS_MAX]])
 
@@ -136,8 +136,13 @@ class QuietCopies:
                     standstill.proofs = proofs + 1
                 if standstill.proofs >= PROOFS:
                     await self._skip(copy, standstill)
-            standstill.retry_s = INTERVAL_S if standstill.proofs else min(2 * standstill.retry_s, RETRY_MAX_S)
-            standstill.due_at = self._now() + (0 if standstill.proofs else standstill.retry_s)
+            standstill.due_at = self._now()
+            if standstill.proofs:
+                standstill.failures = 0
+            else:
+                standstill.failures += 1
+                standstill.due_at += RETRIES.delay_s(standstill.failures)
+            runner.progressed()
 
     async def _is_gap(self, copy: Copy, standstill: _Standstill) -> bool:
         position = standstill.position

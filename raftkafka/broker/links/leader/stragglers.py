@@ -8,16 +8,16 @@ with ever smaller sizes. It returns to the session, with that size, as soon as i
 from __future__ import annotations
 
 import asyncio
-from asyncio.tasks import sleep
 from collections.abc import Callable
 from itertools import islice
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.links.leader.broker_copies import HUNG_S, WAIT_S, BrokerCopies, is_behind
 from raftkafka.broker.links.leader.copy import Copy
-from raftkafka.broker.links.leader.intake import HUNG_S, WAIT_S, Intake, is_behind
 from raftkafka.broker.turns import in_slices
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced
 from raftkafka.ports.source import FetchStream, Received, TopicPartitionTuple
@@ -26,8 +26,8 @@ from raftkafka.replica.throttle import Throttle
 
 AT_ONCE: Final = 200
 """The partitions of one request, if none of them has failed yet."""
-REST_MIN_S: Final = 0.05
-REST_MAX_S: Final = 3.0
+POLL_S: Final = 0.05
+RETRIES: Final = Backoff(first_s=0.1, max_s=3.0)
 
 EMPTY: Final = (
     "the source answers without records although it has more; if the topic has tiered storage there, check that store, "
@@ -43,13 +43,14 @@ class Stragglers:
     def __init__(
         self,
         stream: FetchStream,
-        intake: Intake,
+        broker_copies: BrokerCopies,
         *,
+        link_name: str,
         throttle: Callable[[], Throttle | None],
         release: Callable[[Copy], None],
     ) -> None:
         self._stream = stream
-        self._intake = intake
+        self._broker_copies = broker_copies
         self._throttle = throttle
         self._release = release
         self._fresh: dict[Copy, None] = {}
@@ -60,13 +61,13 @@ class Stragglers:
         self._asks_singly = False
         """A request of several has hung or was throttled, and any of them may be the cause."""
         self._now = asyncio.get_running_loop().time
-        self._task = background.Single(TaskKind.LINK_FETCHER, self._run, on_failure=self._fail_all)
+        self._task = background.Single(TaskKind.LINK_FETCHER, self._run, of=link_name, on_failure=self._fail_all)
 
     def __contains__(self, copy: Copy) -> bool:
         return copy in self._fresh or copy in self._tried
 
     def add(self, copy: Copy) -> None:
-        pace = self._intake.paces[copy]
+        pace = self._broker_copies.paces[copy]
         pace.size.lower(CONSUMER_BYTES, self._now())
         if pace.failures:
             self._tried[copy] = self._now()
@@ -87,13 +88,14 @@ class Stragglers:
         while self._fresh or self._tried:
             throttle = self._throttle()
             if throttle is not None and (pause_s := throttle.pause_s(self._now())) > 0:
-                await sleep(min(pause_s, WAIT_S))
+                await runner.pause(min(pause_s, WAIT_S))
             elif copies := self._next():
                 size = await self._read(copies, throttle)
+                runner.progressed()
                 if throttle is not None:
                     throttle.record(size, self._now())
             else:
-                await sleep(REST_MIN_S)
+                await runner.pause(POLL_S)
 
     def _next(self) -> list[Copy]:
         """Those that have failed and the others take turns."""
@@ -111,7 +113,7 @@ class Stragglers:
     async def _read(self, copies: list[Copy], throttle: Throttle | None) -> int:
         """Only the first partition of a request is sure to be read, so only that one can fail. Returns the bytes read."""
         first, stream, began = copies[0], self._stream, self._now()
-        max_bytes = self._intake.paces[first].size.bytes
+        max_bytes = self._broker_copies.paces[first].size.bytes
         if throttle is not None:
             max_bytes = min(max_bytes, throttle.rate // 4 + 1)
         self._asked = {each.place: each for each in copies}
@@ -123,13 +125,13 @@ class Stragglers:
             if self._now() - began < HUNG_S:
                 await in_slices(self._fail_all, error.message)
             elif self._blame(first, HUNG, is_alone=len(copies) == 1):
-                self._intake.fail(first, HUNG)  # the partition may have another leader
+                self._broker_copies.fail(first, HUNG)  # the partition may have another leader
             return 0
         finally:
             for copy in copies:
                 stream.forget(copy.place)
         size = await in_slices(self._take, received)
-        await self._intake.find_tombstones()
+        await self._broker_copies.find_tombstones()
         self._blame(first, STARVED if stream.is_throttled and not size else EMPTY, is_alone=len(copies) == 1)
         return size
 
@@ -139,11 +141,11 @@ class Stragglers:
             size += len(each.records)
             if (copy := self._asked.get(place)) is None:
                 continue
-            has_moved = self._intake.take(copy, each)
+            has_moved = self._broker_copies.take(copy, each)
             if place in self._asked and not has_moved and copy.is_behind_start:
-                self._intake.follow_start(copy)
+                self._broker_copies.follow_start(copy)
             if place in self._asked and (has_moved or not is_behind(copy)):
-                pace = self._intake.paces[copy]
+                pace = self._broker_copies.paces[copy]
                 pace.is_straggler, pace.failures, pace.why = False, 0, None
                 self.remove(copy)
                 self._release(copy)
@@ -156,13 +158,13 @@ class Stragglers:
         if why is not EMPTY and not is_alone:
             self._asks_singly = True
             return False
-        pace, now = self._intake.paces[copy], self._now()
+        pace, now = self._broker_copies.paces[copy], self._now()
         pace.failures, pace.why = pace.failures + 1, why
         pace.size.lower(pace.size.bytes // 4, now)
         self._fresh.pop(copy, None)
-        self._tried[copy] = now + min(REST_MIN_S * 2 ** min(pace.failures, 10), REST_MAX_S)
+        self._tried[copy] = now + RETRIES.delay_s(pace.failures)
         return True
 
     def _fail_all(self, problem: str) -> None:
         for copy in sliced([*self._fresh, *self._tried]):
-            self._intake.fail(copy, problem)
+            self._broker_copies.fail(copy, problem)

@@ -1,4 +1,4 @@
-"""A link's follower in virtual time, between an image and a source whose connections are scripted."""
+"""A link's controller in virtual time, between an image and a source whose connections are scripted."""
 
 from __future__ import annotations
 
@@ -141,12 +141,12 @@ class Followed(Cluster):
         super().__init__()
         self.source = source
         self.is_verified = True
-        self.follower: LinkController | None = None
+        self.controller: LinkController | None = None
         self.apply(InitializeCluster(cluster_id="here", feature_level=LINK_MEMORY))
         for node_id in (1, 2, 3):
             self.start(node_id)
         random = Random(1)
-        self.site = ControllerContext(
+        self.context = ControllerContext(
             store=self,
             live=SimpleNamespace(file=Settings(), log=LogSettings()),
             peers=SimpleNamespace(request=self._report),
@@ -159,31 +159,30 @@ class Followed(Cluster):
         )
 
     async def follow(self, seconds: float = 10.0, **changes) -> None:
-        """Start a new follower with these changes of the link's settings, and let it run."""
+        """Start a new controller with these changes of the link's settings, and let it run."""
         settings = LinkSettings(bootstrap_servers="source:1", groups=(), copies_acls=False, copies_quotas=False)
         link = Link(name="move", settings=settings, sealed_access=b"", security_protocol="", source_cluster_id="")
-        if self.follower is not None:
-            self.follower.stop()
-            link = replace(link, epoch=self.follower.link.epoch + 1)
+        if self.controller is not None:
+            self.controller.stop()
+            link = replace(link, epoch=self.controller.link.epoch + 1)
         link = replace(link, state=changes.pop("state", link.state))
         link = replace(link, settings=replace(settings, **changes))
         self.apply(SetLink(link=link))
-        self.follower = LinkController(self.site, link)
-        self.follower.start()
+        self.controller = LinkController(self.context, link)
+        self.controller.start()
         await asyncio.sleep(seconds)
 
     async def finish(self) -> str:
         """The notes of a promotion."""
-        return "\n".join(await self.follower.finish(await self.follower.mirrors(), only=()))
+        return "\n".join(await self.controller.finish(await self.controller.mirrors(), only=()))
 
     @property
     def problems(self) -> list[str]:
-        of_link = [one for each in self.follower.problems.values() for one in each]
-        return of_link + list(self.follower.topics.config_problems.values())
+        return self.controller.problems + list(self.controller.topics.config_problems.values())
 
     @property
     def notes(self) -> str:
-        return "\n".join(self.follower.topics.notes)
+        return "\n".join(self.controller.topics.notes)
 
     def topic(self, name: str = "orders"):
         return self.image.topic_by_name(name)

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.links.controller.metadata import right_words
+from raftkafka.broker.links.controller.metadata import acl_quota_messages
 from raftkafka.metadata import snapshot
 from raftkafka.metadata.apply import apply_all
 from raftkafka.metadata.commands import (
@@ -168,8 +168,8 @@ def test_a_right_that_is_removed_at_the_standby_stays_away_but_a_denial_returns(
     west.revoke(THEIRS, DENIAL)
     west.follow(east)
     assert west.acls == {DENIAL}
-    assert "removed here; do the same there" in right_words.problems("ACL", west.told)[0]
-    assert right_words.problems("ACL", west.told)[0].endswith("allow 'User:theirs' write on topic 't'")
+    assert "removed here; do the same there" in acl_quota_messages.problems("ACL", west.told)[0]
+    assert acl_quota_messages.problems("ACL", west.told)[0].endswith("allow 'User:theirs' write on topic 't'")
     for change in (east.revoke, east.grant):
         change(THEIRS)
         west.follow(east)

@@ -6,7 +6,8 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.links.controller.status.description import STANDSTILL_S, UNLISTED, described
+from raftkafka.broker.links.controller.status.description import UNLISTED, described
+from raftkafka.broker.links.controller.status.standstills import STANDSTILL_S
 from raftkafka.broker.links.controller.survey import promotion, topics
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.client.source import brokers
@@ -23,7 +24,7 @@ async def here(monkeypatch):
     here = Followed(source)
     await here.follow()
     yield here
-    here.follower.stop()
+    here.controller.stop()
 
 
 def hide(here, error):
@@ -32,10 +33,10 @@ def hide(here, error):
 
 
 async def test_a_hidden_topic_has_no_lag_of_0_and_is_not_called_deleted(here):
-    assert described(here.follower, DescribeLinks()).lag == 0
+    assert described(here.controller, DescribeLinks()).lag == 0
     hide(here, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     await asyncio.sleep(2.5)
-    link = described(here.follower, DescribeLinks())
+    link = described(here.controller, DescribeLinks())
     assert link.lag == -1
     assert link.topics[0].problem.startswith(UNLISTED)
 
@@ -46,7 +47,7 @@ async def test_a_hidden_topic_has_no_lag_of_0_and_is_not_called_deleted(here):
 )
 async def test_the_check_names_a_mirror_that_the_source_does_not_list(here, error, said):
     hide(here, error)
-    await topics.examine(found := Findings(), here.follower, await here.follower.remote.metadata(None), [])
+    await topics.examine(found := Findings(), here.controller, await here.controller.remote.metadata(None), [])
     [finding] = found.listed()
     assert finding.message.startswith("topic 'orders'")
     assert said in finding.message
@@ -56,7 +57,7 @@ async def test_the_check_names_a_standstill_but_no_mere_lag(here):
     here.source.end = 5
     for count in (0, 1):
         await asyncio.sleep(0.75 * STANDSTILL_S)
-        promotion.examine_standstills(found := Findings(), here.follower)
+        promotion.examine_standstills(found := Findings(), here.controller)
         assert ["stands still at offset 0" in each.message for each in found.listed()] == [True] * count
 
 

@@ -6,7 +6,8 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.links.controller.link_controller import PROBLEMS_MAX, STUCK_S
+from raftkafka.broker.jobs.problems import STALL_S
+from raftkafka.broker.links.controller.duty import PROBLEMS_MAX
 from raftkafka.broker.links.controller.metadata.topic_configs import KEEPS_ALL
 from raftkafka.client.source import brokers
 from raftkafka.model.api.links import LinkState
@@ -33,7 +34,7 @@ def orders(source):
 async def here(source):
     here = Followed(source)
     yield here
-    here.follower.stop()
+    here.controller.stop()
 
 
 def counts(topic):
@@ -47,7 +48,7 @@ async def test_a_healthy_link_has_no_problem_and_no_note(here, orders):
     orders.replicas, orders.configs = (1, 2, 3), COMPACTED
     await here.follow()
     assert (counts(here.topic()), here.topic().configs) == ([3], COMPACTED)
-    assert (here.problems, here.notes, await here.finish(), here.follower.topics.incomplete) == ([], "", "", set())
+    assert (here.problems, here.notes, await here.finish(), here.controller.topics.incomplete) == ([], "", "", set())
 
 
 async def test_a_mirror_stays_complete_when_the_patterns_drop_it(here, source, orders):
@@ -65,14 +66,14 @@ async def test_a_paused_link_knows_what_it_lacks(here, source, orders):
     await here.follow(1)
     await here.follow(1.5, state=LinkState.PAUSED)
     orders.partitions, source.topics["new"] = 2, Theirs()
-    await here.follower.measure()
-    assert here.follower.topics.incomplete == {"orders", "new"}
+    await here.controller.measure()
+    assert here.controller.topics.incomplete == {"orders", "new"}
 
 
 async def test_a_topic_that_the_source_does_not_describe_is_a_problem_and_holds_up_a_promotion(here, orders):
     orders.error = ErrorCode.LEADER_NOT_AVAILABLE
     await here.follow(0.5)
-    assert (here.follower.topics.incomplete, here.problems) == ({"orders"}, [])
+    assert (here.controller.topics.incomplete, here.problems) == ({"orders"}, [])
     await asyncio.sleep(1)
     assert here.problems == [
         "topic 'orders' cannot follow: LEADER_NOT_AVAILABLE: the source does not tell its partitions"
@@ -81,7 +82,7 @@ async def test_a_topic_that_the_source_does_not_describe_is_a_problem_and_holds_
         await here.finish()
     orders.error = ErrorCode.NONE
     await asyncio.sleep(1)
-    assert (here.follower.topics.incomplete, here.problems) == (set(), [])
+    assert (here.controller.topics.incomplete, here.problems) == (set(), [])
 
 
 async def test_a_topic_without_an_id_says_why_it_waits_for_partitions_and_configs(here, orders):
@@ -90,7 +91,7 @@ async def test_a_topic_without_an_id_says_why_it_waits_for_partitions_and_config
     here.is_verified, orders.partitions, orders.configs = False, 2, COMPACTED
     await asyncio.sleep(11)
     assert ["is being compared" in each for each in here.problems] == [True, True]
-    assert here.follower.topics.incomplete == {"orders"}
+    assert here.controller.topics.incomplete == {"orders"}
     here.is_verified = True
     await asyncio.sleep(6)
     assert (len(here.topic().partitions), here.topic().configs, here.problems) == (2, COMPACTED, [])
@@ -100,13 +101,13 @@ async def test_problems_beyond_the_limit_are_counted(here, source):
     source.topics = {f"illegal {number}": Theirs() for number in range(PROBLEMS_MAX + 3)}
     await here.follow(0.5)
     assert here.problems[PROBLEMS_MAX:] == ["and 3 more problems with the topics"]
-    assert here.follower.topics.incomplete == source.topics.keys()
+    assert here.controller.topics.incomplete == source.topics.keys()
 
 
 async def test_a_round_that_does_not_end_is_a_problem_until_it_does(here, orders):
     may_go_on = asyncio.Event()
-    here.site.disks.glance = may_go_on.wait
-    await here.follow(STUCK_S + 1)
+    here.context.disks.glance = may_go_on.wait
+    await here.follow(STALL_S + 1)
     assert here.problems == ["a round that follows the topics has not ended for more than 45 s"]
     may_go_on.set()
     await asyncio.sleep(1)
@@ -245,7 +246,7 @@ async def test_a_config_that_is_left_out_is_a_note_unless_it_has_an_effect_here(
     source.topics["odd"] = Theirs(configs={"cleanup.policy": "archive", "retention.ms": "7"})
     await here.follow(1)
     assert [each.split(":")[0] for each in here.notes.splitlines()] == ["topic 'orders'"] * 2
-    assert list(here.follower.topics.config_problems) == ["odd"]
+    assert list(here.controller.topics.config_problems) == ["odd"]
     assert "'archive'" in await here.finish()
 
 

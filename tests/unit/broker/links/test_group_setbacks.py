@@ -5,16 +5,16 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from raftkafka.broker.links.controller.metadata.groups import Groups
-from raftkafka.broker.links.controller.metadata.offset_sending import REQUEST_BYTES
-from raftkafka.broker.links.controller.metadata.setbacks import (
+from raftkafka.broker.links.controller.metadata.group_failures import (
     CAUSES_SHOWN,
     PATIENCE_S,
     REFUSED_S,
     offsets_stay,
     sentences,
 )
-from raftkafka.broker.links.selection import Selection
+from raftkafka.broker.links.controller.metadata.groups import Groups
+from raftkafka.broker.links.controller.metadata.offset_sending import REQUEST_BYTES
+from raftkafka.broker.links.controller.selection import Selection
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.api.mirrors import CopyOffsetsResponse
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -39,17 +39,21 @@ class Sides:
         self.coordinators = {"audit": 1, "billing": 2}
         self.offsets, self.own_configs, self.is_silent = {("orders", 0): (5, "")}, {}, False
         self.cluster = SourceCluster(cluster_id="", brokers={1: ("", 1), 2: ("", 2)}, topics={})
-        self.site = site = Mock(peers=self)
-        site.live.file.network.request_max_bytes = 100 << 20
-        site.store.image.topic_ids, site.store.image.brokers, site.store.image.group_configs = {OFFSETS_TOPIC}, {7}, {}
-        site.store.image.topic_by_name.return_value.partitions = [SimpleNamespace(leader=7)]
+        self.context = context = Mock(peers=self)
+        context.live.file.network.request_max_bytes = 100 << 20
+        context.store.image.topic_ids, context.store.image.brokers, context.store.image.group_configs = (
+            {OFFSETS_TOPIC},
+            {7},
+            {},
+        )
+        context.store.image.topic_by_name.return_value.partitions = [SimpleNamespace(leader=7)]
         self.link = self.new_follower()
 
     def new_follower(self):
         remote = Mock(source=self, open=AsyncMock(return_value=self), metadata=self.metadata)
         led = {(ORDERS.topic_id, p): SimpleNamespace(is_verified=True, high_watermark=9) for p in range(PARTITIONS)}
         selection = Selection(LinkSettings(bootstrap_servers="", groups=("audit", "b.*")))
-        groups = Groups(self.site, remote, selection, Mock(ask_leaders=AsyncMock(return_value=led)))
+        groups = Groups(self.context, remote, selection, Mock(ask_leaders=AsyncMock(return_value=led)))
         groups._now = groups._reader._now = lambda: self.now
         return groups
 

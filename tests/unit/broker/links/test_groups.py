@@ -17,19 +17,19 @@ ORDERS = SimpleNamespace(name="orders", topic_id=b"o" * 16, mirror=SimpleNamespa
 @pytest.fixture
 async def sent():
     """Copies one offset, and returns the offsets that its coordinator was sent."""
-    site = Mock()
-    site.live.file.network.request_max_bytes = 100 << 20
-    site.store.image.topic_ids, site.store.image.brokers = {OFFSETS_TOPIC}, {1}
-    site.store.image.topic_by_name.return_value.partitions = [SimpleNamespace(leader=1)]
-    groups = Groups(site, Mock(), Mock(), None)
+    context = Mock()
+    context.live.file.network.request_max_bytes = 100 << 20
+    context.store.image.topic_ids, context.store.image.brokers = {OFFSETS_TOPIC}, {1}
+    context.store.image.topic_by_name.return_value.partitions = [SimpleNamespace(leader=1)]
+    groups = Groups(context, Mock(), Mock(), None)
 
     async def sent(offset, *, at=0.0, high_watermark=100, answer=ErrorCode.NONE):
         groups._now = lambda: at
-        site.peers.request = AsyncMock(return_value=CopyOffsetsResponse(error_codes=(answer,)))
+        context.peers.request = AsyncMock(return_value=CopyOffsetsResponse(error_codes=(answer,)))
         reading = Reading({"billing": SourceGroup(0)}, {"billing": {("orders", 0): (offset, "")}}, {}, [])
         led = {(ORDERS.topic_id, 0): SimpleNamespace(is_verified=True, high_watermark=high_watermark)}
         await groups.copy(reading, [ORDERS], led)
-        return [each.args[1].groups[0].topics[0].partitions[0].offset for each in site.peers.request.await_args_list]
+        return [each.args[1].groups[0].topics[0].partitions[0].offset for each in context.peers.request.await_args_list]
 
     return sent
 

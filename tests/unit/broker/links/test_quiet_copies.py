@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.links.completeness import Completeness
+from raftkafka.broker.links.leader.completeness import Completeness
 from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.links.leader.log_ends import log_ends
 from raftkafka.broker.links.leader.quiet_copies import QuietCopies

@@ -10,8 +10,8 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.broker.links.leader import standstill, stragglers
-from raftkafka.broker.links.leader.copier import LinkCopier
 from raftkafka.broker.links.leader.copy import Copy
+from raftkafka.broker.links.leader.link_copier import LinkCopier
 from raftkafka.client.source.connection import Options
 from raftkafka.client.source.fetching import SessionStream
 from raftkafka.client.source.logs import Logs

@@ -25,9 +25,9 @@ def differences(changed, ours=None, kinds=("classic", "consumer", "share")):
     ours = ours or Settings()
     described = {each.name: each.value for each in ConfigView(settings=ours, image=Image.empty()).of_broker()}
     theirs = {name: SourceConfig(value, False) for name, value in (described | changed).items() if value is not None}
-    site = SimpleNamespace(live=SimpleNamespace(file=ours, log=ours.log), store=SimpleNamespace(image=Image.empty()))
+    context = SimpleNamespace(live=SimpleNamespace(file=ours, log=ours.log), store=SimpleNamespace(image=Image.empty()))
     found = Findings()
-    limits.examine(found, site, theirs, kinds=kinds)
+    limits.examine(found, context, theirs, kinds=kinds)
     return [each.message for each in found.listed()]
 
 
@@ -118,5 +118,7 @@ def test_a_mirror_that_stands_in_the_way_of_a_promotion_is_named(mirror, partiti
     brokers = {1: SimpleNamespace(active=True)}
     image = replace(Image.empty(), brokers=brokers, topics={topic.topic_id: topic}, links={"l": link})
     found = Findings()
-    promotion.examine_link(found, SimpleNamespace(link=link, site=SimpleNamespace(store=SimpleNamespace(image=image))))
+    promotion.examine_link(
+        found, SimpleNamespace(link=link, context=SimpleNamespace(store=SimpleNamespace(image=image)))
+    )
     assert [said in each.message and "promotion" in each.message for each in found.listed()] == [True] * bool(said)

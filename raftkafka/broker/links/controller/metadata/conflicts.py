@@ -20,10 +20,10 @@ from raftkafka.record.header import BatchHeader, read_header
 class Conflicts:
     """Compares topics here with those of the same names at the source."""
 
-    def __init__(self, site: ControllerContext, remote: Remote, progress: Progress) -> None:
+    def __init__(self, context: ControllerContext, remote: Remote, progress: Progress) -> None:
         self.with_records: set[str] = set()
         """The topics in which the last `find` has met a batch."""
-        self._site = site
+        self._context = context
         self._remote = remote
         self._progress = progress
         self._checked: dict[str, TopicId] = {}
@@ -36,7 +36,7 @@ class Conflicts:
         self, cluster: SourceCluster, new: Sequence[SourceTopic], *, continues_logs: bool
     ) -> dict[str, ApiError]:
         """Why topics that exist here cannot become the mirrors of `new`."""
-        image = self._site.store.image
+        image = self._context.store.image
         refusals: dict[str, ApiError] = {}
         existing = []
         for theirs in new:

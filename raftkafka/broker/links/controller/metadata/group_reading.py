@@ -10,9 +10,16 @@ import asyncio
 from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple
 
-from raftkafka.broker.links.controller.metadata.setbacks import Setbacks, Verdict, joined, may_be_lacking, offsets_stay
+from raftkafka.broker.jobs import runner
+from raftkafka.broker.links.controller.metadata.group_failures import (
+    FailureJudge,
+    Verdict,
+    joined,
+    may_be_lacking,
+    offsets_stay,
+)
+from raftkafka.broker.links.controller.selection import Selection
 from raftkafka.broker.links.remote import Remote
-from raftkafka.broker.links.selection import Selection
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced
@@ -44,11 +51,11 @@ class GroupReader:
     def __init__(self, remote: Remote, selection: Selection) -> None:
         self.known: _Groups = {}
         self.hidden: dict[str, None] = {}
-        self.setbacks = {
-            "ListGroups": Setbacks(_list_is_incomplete),
-            "FindCoordinator": Setbacks(offsets_stay),
-            "OffsetFetch": Setbacks(offsets_stay),
-            "DescribeShareGroupOffsets": Setbacks(offsets_stay),
+        self.judges = {
+            "ListGroups": FailureJudge(_list_is_incomplete),
+            "FindCoordinator": FailureJudge(offsets_stay),
+            "OffsetFetch": FailureJudge(offsets_stay),
+            "DescribeShareGroupOffsets": FailureJudge(offsets_stay),
         }
         self._remote = remote
         self._selection = selection
@@ -76,7 +83,7 @@ class GroupReader:
 
         def conclude() -> Reading:
             reading = Reading(groups, {}, {name: each for name, each in unlocated.items() if each is not None}, gaps)
-            by_request: dict[str, dict[str, object]] = {each: {} for each in self.setbacks}
+            by_request: dict[str, dict[str, object]] = {each: {} for each in self.judges}
             by_request["ListGroups"].update(listings)
             by_request["FindCoordinator"].update(unlocated)
             for name, offsets in sliced(found.items()):
@@ -88,9 +95,7 @@ class GroupReader:
                 if error.code is ErrorCode.GROUP_AUTHORIZATION_FAILED and name in unlisted:
                     self.known.pop(name, None)
                     self.hidden[name] = None
-            verdicts = [
-                self.setbacks[key].judge(each, began=began, now=self._now()) for key, each in by_request.items()
-            ]
+            verdicts = [self.judges[key].judge(each, began=began, now=self._now()) for key, each in by_request.items()]
             return reading._replace(verdict=joined(*verdicts))
 
         return await in_slices(conclude)
@@ -134,6 +139,7 @@ class GroupReader:
                 if silence is None:
                     try:
                         groups[name] = group._replace(coordinator=await self._remote.source.coordinator(name))
+                        runner.progressed()
                         continue
                     except ApiError as error:
                         outcomes[name] = error

@@ -13,19 +13,19 @@ from typing import Final
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.metadata import offset_sending
-from raftkafka.broker.links.controller.metadata.group_reading import GroupReader, Reading
-from raftkafka.broker.links.controller.metadata.offset_sending import Outcomes
-from raftkafka.broker.links.controller.metadata.setbacks import (
-    Setbacks,
+from raftkafka.broker.links.controller.metadata.group_failures import (
+    FailureJudge,
     Verdict,
     may_be_lacking,
-    named,
     offsets_stay,
     sentences,
 )
+from raftkafka.broker.links.controller.metadata.group_reading import GroupReader, Reading
+from raftkafka.broker.links.controller.metadata.offset_sending import Outcomes
+from raftkafka.broker.links.controller.selection import Selection
 from raftkafka.broker.links.controller.status.progress import Led, Progress
+from raftkafka.broker.links.controller.summaries import named
 from raftkafka.broker.links.remote import Remote
-from raftkafka.broker.links.selection import Selection
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import Command
 from raftkafka.metadata.decide import links as decide
@@ -51,15 +51,15 @@ class Groups:
     last round of `follow_configs`.
     """
 
-    def __init__(self, site: ControllerContext, remote: Remote, selection: Selection, progress: Progress) -> None:
+    def __init__(self, context: ControllerContext, remote: Remote, selection: Selection, progress: Progress) -> None:
         self.moved_at: dict[str, float] = {}
         self.of_configs = Verdict()
-        self._site = site
+        self._context = context
         self._remote = remote
         self._progress = progress
         self._reader = GroupReader(remote, selection)
-        self._storing = Setbacks(offsets_stay, has_worked=True)
-        self._configuring = Setbacks(_configs_stay)
+        self._storing = FailureJudge(offsets_stay, has_worked=True)
+        self._configuring = FailureJudge(_configs_stay)
         self._notes: list[str] = []
         self._offsets: dict[str, GroupOffsets] = {}
         self._sent: dict[str, tuple[CopiedGroup, float]] = {}
@@ -81,8 +81,8 @@ class Groups:
     def succeed(self, before: Groups) -> None:
         """Remember which requests the source has served under the link's earlier settings."""
         self._configuring.has_worked = before._configuring.has_worked
-        for request, setbacks in self._reader.setbacks.items():
-            setbacks.has_worked = before._reader.setbacks[request].has_worked
+        for request, judges in self._reader.judges.items():
+            judges.has_worked = before._reader.judges[request].has_worked
 
     async def follow(self, topics: Sequence[Topic], *, sees_offsets_topic: bool = False) -> list[str]:
         """Copy the offsets in `topics`, and return the problems. Raises ApiError."""
@@ -130,7 +130,7 @@ class Groups:
         `led` must have been reported after `reading`.
         """
         due = await in_slices(list, self._due(reading, {each.name: each for each in topics}, led, is_final=is_final))
-        outcomes = await offset_sending.send(self._site, due)
+        outcomes = await offset_sending.send(self._context, due)
         now = self._now()
         self._sent |= {each.group_id: (each, now) for each in due if outcomes[each.group_id] is None}
         return outcomes
@@ -173,7 +173,7 @@ class Groups:
                 if not isinstance(configs, ApiError):
                     own = {key: each.value for key, each in configs.items() if each.is_own}
                     refused = partial((of_streams if kinds[name] == "streams" else refusals).__setitem__, name)
-                    yield from decide.configure_group(image, name, own, self._site.live.file.groups, refused)
+                    yield from decide.configure_group(image, name, own, self._context.live.file.groups, refused)
 
         def judge() -> list[str]:
             # Waiting does not help with these, so they do not hold up a promotion.
@@ -185,8 +185,8 @@ class Groups:
             self.of_configs = verdict._replace(notes=verdict.notes + sentences(_configs_stay, of_streams))
             return [*verdict.problems, *sentences(_configs_stay, final | refusals)]
 
-        if await in_slices(list, plan(self._site.store.image)):
-            await self._site.commit(plan)
+        if await in_slices(list, plan(self._context.store.image)):
+            await self._context.commit(plan)
         return await in_slices(judge)
 
 

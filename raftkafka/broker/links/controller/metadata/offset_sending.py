@@ -9,6 +9,7 @@ from typing import Final
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.groups.offset_parts import bytes_of, split
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.partition_of import partition_of
 from raftkafka.metadata.image import Image
@@ -39,9 +40,9 @@ def may_pass(error: ApiError) -> bool:
     return error.code.retriable or error.code is ErrorCode.UNKNOWN_SERVER_ERROR
 
 
-async def send(site: ControllerContext, groups: Sequence[CopiedGroup]) -> Outcomes:
-    if groups and OFFSETS_TOPIC not in site.store.image.topic_ids:
-        await site.create_offsets_topic()
+async def send(context: ControllerContext, groups: Sequence[CopiedGroup]) -> Outcomes:
+    if groups and OFFSETS_TOPIC not in context.store.image.topic_ids:
+        await context.create_offsets_topic()
     outcomes: Outcomes = dict.fromkeys([each.group_id for each in groups])
 
     def fail(group: str, error: ApiError) -> None:
@@ -55,7 +56,8 @@ async def send(site: ControllerContext, groups: Sequence[CopiedGroup]) -> Outcom
             errors: Sequence[ApiError | None] = [absence] * len(parts)
             if node_id is not None and absence is None:
                 try:
-                    errors = await _ask(site, node_id, parts)
+                    errors = await _ask(context, node_id, parts)
+                    runner.progressed()
                 except PeerUnavailableError as error:
                     absence = _unavailable(f"its coordinator here does not answer: {error}")
                     errors = [absence] * len(parts)
@@ -63,17 +65,17 @@ async def send(site: ControllerContext, groups: Sequence[CopiedGroup]) -> Outcom
                 if failure is not None:
                     fail(part.group_id, failure)
 
-    bytes_max = min(REQUEST_BYTES, site.live.file.network.request_max_bytes // 2)
-    by_node = await in_slices(_by_coordinator, site.store.image, groups, bytes_max)
+    bytes_max = min(REQUEST_BYTES, context.live.file.network.request_max_bytes // 2)
+    by_node = await in_slices(_by_coordinator, context.store.image, groups, bytes_max)
     await asyncio.gather(*[send_to(*each) for each in by_node.items()])
     return outcomes
 
 
-async def _ask(site: ControllerContext, node_id: NodeId, parts: list[CopiedGroup]) -> list[ApiError | None]:
+async def _ask(context: ControllerContext, node_id: NodeId, parts: list[CopiedGroup]) -> list[ApiError | None]:
     """Raises PeerUnavailableError."""
-    request = CopyOffsets(broker_id=site.live.file.node_id, groups=tuple(parts))
+    request = CopyOffsets(broker_id=context.live.file.node_id, groups=tuple(parts))
     try:
-        response = await site.peers.request(node_id, request, timeout_s=COPY_TIMEOUT_S, purpose=PURPOSE)
+        response = await context.peers.request(node_id, request, timeout_s=COPY_TIMEOUT_S, purpose=PURPOSE)
     except ApiError as error:
         return [_unavailable(f"its coordinator here, node {node_id}, refuses the request: {error}")] * len(parts)
     assert isinstance(response, CopyOffsetsResponse)

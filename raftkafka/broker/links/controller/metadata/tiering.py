@@ -19,7 +19,7 @@ DEFAULTS: Final = {name: str(each.default) for name, each in TOPIC_CONFIGS.items
 
 
 def tiering_of(
-    site: ControllerContext,
+    context: ControllerContext,
     name: str,
     theirs: Mapping[str, SourceConfig],
     held: Mapping[str, str],
@@ -31,9 +31,11 @@ def tiering_of(
     if not is_tiered(wanted):
         wanted = {key: value for key, value in held.items() if key in DEFAULTS and is_tiered(held)}
     # Our brokers' defaults, or the retention that `others` have, may conflict with the wanted values.
-    image, plain = site.store.image, DEFAULTS | {"remote.storage.enable": "true"}
+    image, plain = context.store.image, DEFAULTS | {"remote.storage.enable": "true"}
     for configs in (wanted, plain | wanted, plain):
-        why = why_not_yet(configs, image.feature_level) or why_not_tiered(image, site.live.file, name, others | configs)
+        why = why_not_yet(configs, image.feature_level) or why_not_tiered(
+            image, context.live.file, name, others | configs
+        )
         if why is None:
             return configs, None
     if is_tiered(held):

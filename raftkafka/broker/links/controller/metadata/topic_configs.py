@@ -14,7 +14,7 @@ from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.metadata import tiering
 from raftkafka.broker.links.controller.metadata.configs import mirrored_configs
 from raftkafka.broker.links.controller.metadata.lacking import is_lacking
-from raftkafka.broker.links.controller.status.progress import Progress, places_of
+from raftkafka.broker.links.controller.status.progress import Progress, partition_keys
 from raftkafka.broker.links.remote import Remote
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import AlterTopicConfigs
@@ -105,7 +105,7 @@ async def doubted(progress: Progress, topics: Sequence[Topic]) -> dict[str, ApiE
     """The topics that the source may have created again. Without an id, only their leaders here can tell."""
     without_id = [each for each in topics if each.mirror and each.mirror.source_topic_id == NO_TOPIC_ID]
     led = await progress.ask_leaders(without_id) if without_id else {}
-    places = await in_slices(places_of, without_id)
+    places = await in_slices(partition_keys, without_id)
     return {
         name: ApiError(ErrorCode.LEADER_NOT_AVAILABLE, f"topic {name!r} is being compared with the source's")
         for (name, _), key in places.items()
@@ -116,10 +116,10 @@ async def doubted(progress: Progress, topics: Sequence[Topic]) -> dict[str, ApiE
 class TopicConfigs:
     """By topic, `problems` say why its configs differ from the source's, and `remarks` what is left out harmlessly."""
 
-    def __init__(self, site: ControllerContext, remote: Remote, progress: Progress) -> None:
+    def __init__(self, context: ControllerContext, remote: Remote, progress: Progress) -> None:
         self.problems: dict[str, str] = {}
         self.remarks: dict[str, list[str]] = {}
-        self._site = site
+        self._context = context
         self._remote = remote
         self._progress = progress
         self._waiting: set[str] = set()
@@ -140,9 +140,9 @@ class TopicConfigs:
         return self._noted(name, self._translated(name, told, held, is_new=True))
 
     def _translated(self, name: str, told: Told, held: Mapping[str, str], *, is_new: bool) -> Translation:
-        site, others = self._site, {key: value for key, value in held.items() if key not in tiering.DEFAULTS}
-        result = translated(told, site.live.log, others, level=site.store.image.feature_level, is_new=is_new)
-        added, why = tiering.tiering_of(site, name, {} if isinstance(told, ApiError) else told, held, result.configs)
+        context, others = self._context, {key: value for key, value in held.items() if key not in tiering.DEFAULTS}
+        result = translated(told, context.live.log, others, level=context.store.image.feature_level, is_new=is_new)
+        added, why = tiering.tiering_of(context, name, {} if isinstance(told, ApiError) else told, held, result.configs)
         result.configs.update(added | KEEPS_ALL if why and added else added)
         if why:
             (result.problems if added else result.notes).append(why)
@@ -170,7 +170,7 @@ class TopicConfigs:
             told = await self.read(names)
             # Afterwards, so that the configs of a topic that was created again do not pass for those of the old one.
             cluster = await self._remote.metadata(names)
-            commands = await in_slices(list, self._reconfigured(some, cluster, told, unread, self._site.store.image))
+            commands = await in_slices(list, self._reconfigured(some, cluster, told, unread, self._context.store.image))
             ids = {each.topic_id for each in commands}
             changed = [each for each in some if each.topic_id in ids]
             waiting = await doubted(self._progress, changed)
@@ -180,7 +180,7 @@ class TopicConfigs:
             }
             self._waiting = self._waiting.difference(names) | waiting.keys()
             if changed := [each for each in changed if each.name not in waiting]:
-                await self._site.commit(partial(self._reconfigured, changed, cluster, told, unread))
+                await self._context.commit(partial(self._reconfigured, changed, cluster, told, unread))
         return unread
 
     def _reconfigured(

@@ -9,13 +9,14 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import partial
 
 from raftkafka.broker.controller.context import ControllerContext
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.links.controller.metadata.conflicts import Conflicts
 from raftkafka.broker.links.controller.metadata.replicas import shortages
 from raftkafka.broker.links.controller.metadata.topic_configs import TOPICS_PER_DECISION, Told, TopicConfigs, doubted
+from raftkafka.broker.links.controller.selection import Selection
 from raftkafka.broker.links.controller.status.progress import Progress
-from raftkafka.broker.links.remarks import by_sentence
+from raftkafka.broker.links.controller.summaries import by_sentence
 from raftkafka.broker.links.remote import Remote
-from raftkafka.broker.links.selection import Selection
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import Command
 from raftkafka.metadata.decide import links as decide
@@ -35,18 +36,18 @@ class Topics:
     `unlisted` names the mirrors that the source's metadata lacks.
     """
 
-    def __init__(self, site: ControllerContext, remote: Remote, selection: Selection, progress: Progress) -> None:
+    def __init__(self, context: ControllerContext, remote: Remote, selection: Selection, progress: Progress) -> None:
         self.incomplete: set[str] = set()
         self.unlisted: set[str] = set()
         self.refusals: _Refusals = {}
         self.sees_offsets_topic = False
-        self.configs = TopicConfigs(site, remote, progress)
+        self.configs = TopicConfigs(context, remote, progress)
         self._shortages: dict[str, list[str]] = {}
-        self._site = site
+        self._context = context
         self._selection = selection
         self._progress = progress
         self._name = remote.link.name
-        self._conflicts = Conflicts(site, remote, progress)
+        self._conflicts = Conflicts(context, remote, progress)
         self._refused_before: Collection[str] = ()
 
     @property
@@ -84,7 +85,7 @@ class Topics:
 
     def _wanted(self, cluster: SourceCluster) -> list[SourceTopic]:
         """A topic stays mirrored when the patterns change."""
-        image = self._site.store.image
+        image = self._context.store.image
         handed_over = image.copied_rights.get(self._name, NOTHING_COPIED).topics
         return [
             each
@@ -97,7 +98,7 @@ class Topics:
         ]
 
     def _mirror_of(self, name: str) -> Topic | None:
-        topic = self._site.store.image.topic_by_name(name)
+        topic = self._context.store.image.topic_by_name(name)
         return topic if topic is not None and topic.mirror is not None and topic.mirror.link == self._name else None
 
     def compare(self, cluster: SourceCluster) -> tuple[list[SourceTopic], list[SourceTopic]]:
@@ -120,11 +121,11 @@ class Topics:
 
     def review(self, cluster: SourceCluster) -> None:
         """Renew `unlisted` and the notes on replicas. Drop what was said of topics that are not mirrored. May pause."""
-        mirrors = [each for each in sliced(decide.topics_of(self._site.store.image, self._name)) if each.is_mirrored]
+        mirrors = [each for each in sliced(decide.topics_of(self._context.store.image, self._name)) if each.is_mirrored]
         said = self.configs.remarks.keys() | self.configs.problems.keys()
         self.configs.forget([name for name in sliced(said) if not ((t := self._mirror_of(name)) and t.is_mirrored)])
         self.unlisted = {each.name for each in sliced(mirrors) if each.name not in cluster.topics}
-        self._shortages = shortages(self._site, cluster, mirrors)
+        self._shortages = shortages(self._context, cluster, mirrors)
 
     async def follow(self, cluster: SourceCluster, *, continues_logs: bool = False) -> None:
         """Give each selected topic a mirror with all its partitions. An empty topic here becomes that mirror. With
@@ -154,13 +155,14 @@ class Topics:
         for at in range(0, len(new), TOPICS_PER_DECISION):
             some = new[at : at + TOPICS_PER_DECISION]
             told = await self.configs.read([each.name for each in some])
-            await self._site.disks.glance()
-            await self._site.commit(partial(self._created, some, told, refusals))
+            await self._context.disks.glance()
+            await self._context.commit(partial(self._created, some, told, refusals))
+            runner.progressed()
 
     def _created(
         self, new: Sequence[SourceTopic], told: Mapping[str, Told], refusals: _Refusals, image: Image
     ) -> Iterator[Command]:
-        site, shares = self._site, self._site.disks.shares()
+        context, shares = self._context, self._context.disks.shares()
         for theirs in sliced(new):
             try:
                 if (ours := image.topic_by_name(theirs.name)) is None:
@@ -170,10 +172,10 @@ class Topics:
                         theirs.name,
                         source_topic_id=theirs.topic_id,
                         partitions=len(theirs.leaders),
-                        replication_factors=(theirs.replication_factor, site.live.file.default_replication_factor),
+                        replication_factors=(theirs.replication_factor, context.live.file.default_replication_factor),
                         configs=self.configs.for_new(theirs.name, told[theirs.name], {}),
-                        new_topic_id=site.new_topic_id,
-                        random=site.random,
+                        new_topic_id=context.new_topic_id,
+                        random=context.random,
                         shares=shares,
                     )
                 elif self._conflicts.has_examined(ours) and not ours.is_mirrored:
@@ -186,8 +188,8 @@ class Topics:
     async def _grow(self, grown: Sequence[SourceTopic], refusals: _Refusals) -> None:
         refusals |= await doubted(self._progress, [ours for each in grown if (ours := self._mirror_of(each.name))])
         if grown := [each for each in grown if each.name not in refusals]:
-            await self._site.disks.glance()
-            await self._site.commit(partial(self._grown, grown, refusals))
+            await self._context.disks.glance()
+            await self._context.commit(partial(self._grown, grown, refusals))
 
     def _grown(self, grown: Sequence[SourceTopic], refusals: _Refusals, image: Image) -> Iterator[Command]:
         for theirs in sliced(grown):
@@ -198,8 +200,8 @@ class Topics:
                         ours,
                         theirs.topic_id,
                         len(theirs.leaders),
-                        random=self._site.random,
-                        shares=self._site.disks.shares(),
+                        random=self._context.random,
+                        shares=self._context.disks.shares(),
                     )
             except ApiError as error:
                 refusals[theirs.name] = error

@@ -57,9 +57,9 @@ class Promotion(ABC):
     """One request. `commit` checks the caller's rights once more."""
 
     def __init__(
-        self, follower: LinkController, request: PromoteLink, commit: Callable[[Plan], Awaitable[None]]
+        self, controller: LinkController, request: PromoteLink, commit: Callable[[Plan], Awaitable[None]]
     ) -> None:
-        self._follower = follower
+        self._controller = controller
         self._request = request
         self._commit = commit
         self._now = asyncio.get_running_loop().time
@@ -79,7 +79,7 @@ class Promotion(ABC):
         while True:
             began = self._now()
             try:
-                async with until(answer_by, _TOO_SLOW), self._follower.promoting:
+                async with until(answer_by, _TOO_SLOW), self._controller.promoting:
                     await self._attempt()
                 return await in_slices(self._report, await self._chosen())
             except ApiError as error:
@@ -98,11 +98,11 @@ class Promotion(ABC):
         return PromoteLinkResponse(waiting_for=reason)
 
     def _is_outdated(self) -> bool:
-        link = self._follower.link
-        return self._follower.site.store.image.links.get(link.name) != link
+        link = self._controller.link
+        return self._controller.context.store.image.links.get(link.name) != link
 
     async def _chosen(self) -> list[Topic]:
-        topics = {each.name: each for each in await self._follower.mirrors()}
+        topics = {each.name: each for each in await self._controller.mirrors()}
         for name in self._request.topics:
             if name not in topics:
                 text = f"link {self._request.name!r} does not mirror a topic {name!r}"
@@ -112,7 +112,7 @@ class Promotion(ABC):
     async def _left(self) -> list[Topic] | None:
         """The chosen topics that are not open yet. None if nothing is left to do."""
         topics = [each for each in await self._chosen() if each.is_mirrored]
-        link = self._follower.site.store.image.links.get(self._request.name)
+        link = self._controller.context.store.image.links.get(self._request.name)
         is_over = link is not None and link.state is LinkState.PROMOTED
         return None if not topics and (self._request.topics or is_over) else topics
 
@@ -123,7 +123,7 @@ class Promotion(ABC):
                 decide.moved(t, state, t.mirror.reason) for t in topics if t.mirror and t.mirror.state is not state
             ]
         )
-        sealed = {each.topic_id: each for each in await self._follower.mirrors(state)}
+        sealed = {each.topic_id: each for each in await self._controller.mirrors(state)}
         if any(each.topic_id not in sealed for each in topics):
             raise not_yet("a topic has changed meanwhile")
         return [sealed[each.topic_id] for each in topics]
@@ -139,9 +139,9 @@ class Promotion(ABC):
             await sleep(POLL_S)
 
     async def _settle(self, sealed: Sequence[Topic]) -> None:
-        image = self._follower.site.store.image
+        image = self._controller.context.store.image
         current = [image.topics.get(each.topic_id, each) for each in sealed]
-        self._led, silent = await self._follower.progress.ask_replicas(current)
+        self._led, silent = await self._controller.progress.ask_replicas(current)
         await in_slices(verification.check_settled, sealed, self._led)
         if silent:
             raise not_yet(f"node {min(silent)} here is in sync but does not answer")

@@ -10,9 +10,9 @@ from typing import Final, TypeVar
 
 from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.metadata.group_reading import Reading, has_all_coordinators
-from raftkafka.broker.links.controller.metadata.stops import why_not_continued
-from raftkafka.broker.links.controller.status.progress import Key, Led, places_of
-from raftkafka.broker.links.leader.copy import diverged
+from raftkafka.broker.links.controller.metadata.topic_stopper import why_not_continued
+from raftkafka.broker.links.controller.status.progress import Key, Led, partition_keys
+from raftkafka.broker.links.divergence import diverged
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide.links import is_copying
 from raftkafka.metadata.image import Topic
@@ -65,25 +65,29 @@ def _stopped(topic: Topic, reason: str) -> ApiError:
     return ApiError(ErrorCode.POLICY_VIOLATION, text)
 
 
-async def check_quiet(follower: LinkController, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int) -> Led:
+async def check_quiet(
+    controller: LinkController, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int
+) -> Led:
     """The source's logs and offsets rest, no transaction is open there, and the copies have caught up. Returns the
     leaders' reports.
     """
     rested_since = asyncio.get_running_loop().time() - quiet_ms / 1000
     # Groups are read even while the logs still move, so that both rests run at the same time.
-    led, reading = await together(_check_logs(follower, cluster, topics, quiet_ms), follower.groups.read(cluster))
+    led, reading = await together(_check_logs(controller, cluster, topics, quiet_ms), controller.groups.read(cluster))
     if reading.verdict.waits:
         raise not_yet(reading.verdict.waits[0])
     for topic in topics:
-        if quiet_ms and reading.offsets and follower.groups.moved_at.get(topic.name, rested_since) > rested_since:
+        if quiet_ms and reading.offsets and controller.groups.moved_at.get(topic.name, rested_since) > rested_since:
             raise not_yet(f"groups at the source still commit offsets of topic {topic.name!r}")
     return led
 
 
-async def _check_logs(follower: LinkController, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int) -> Led:
-    progress, source = follower.progress, follower.remote.source
-    places = await in_slices(places_of, topics)
-    ends = await _source_ends(follower, cluster, topics, places)
+async def _check_logs(
+    controller: LinkController, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int
+) -> Led:
+    progress, source = controller.progress, controller.remote.source
+    places = await in_slices(partition_keys, topics)
+    ends = await _source_ends(controller, cluster, topics, places)
     rested_since = asyncio.get_running_loop().time() - quiet_ms / 1000
     if quiet_ms and any(progress.source_ends[key].since > rested_since for key in ends):
         busy = max(places, key=lambda each: progress.source_ends[places[each]].since)
@@ -129,7 +133,7 @@ def check_settled(sealed: Sequence[Topic], led: Led) -> None:
 
 
 async def check_checksums(
-    follower: LinkController, cluster: SourceCluster, sealed: Sequence[Topic], led: Led, *, copying: Led
+    controller: LinkController, cluster: SourceCluster, sealed: Sequence[Topic], led: Led, *, copying: Led
 ) -> None:
     """The source has the last batch of each log. Those before it were verified one by one as they were copied.
 
@@ -143,7 +147,7 @@ async def check_checksums(
 
     async def read(some: _Batches) -> dict[TopicPartitionTuple, FirstBatch | ApiError | None]:
         wanted = {place: (each.last_offset, each.batch_size) for place, each in some.items()}
-        return await follower.remote.source.first_batches(cluster, wanted)
+        return await controller.remote.source.first_batches(cluster, wanted)
 
     found = await read(unknown)
     with suppress(TimeoutError):
@@ -157,20 +161,20 @@ async def check_checksums(
             ours, topic = lasts[place], topics[place[0]]
             theirs = None if first is None else read_header(first.header)
             if theirs is not None and theirs.base_offset <= ours.last_offset and theirs.crc != ours.crc:
-                compacts = log_config(follower.site.live.log, topic.configs).compacts
+                compacts = log_config(controller.context.live.log, topic.configs).compacts
                 if not is_same_batch(ours, theirs, compacts=compacts):
                     return topic, diverged(place, theirs.base_offset)
         return None
 
     if (stop := await in_slices(difference)) is not None:
-        await follower.stops.stop([stop])
+        await controller.stopper.stop([stop])
         raise _stopped(*stop)
 
 
 def _last_batches(sealed: Sequence[Topic], led: Led, copying: Led) -> tuple[_Batches, _Batches]:
     """Those that no leader has compared, and some of the others."""
     unknown, known, left_bytes = {}, {}, REREAD_BYTES
-    for place, key in sliced(places_of(sealed).items()):
+    for place, key in sliced(partition_keys(sealed).items()):
         final = led[key].final
         if final is not None and final.last_batch and not is_stand_in(last := read_header(final.last_batch)):
             before = copying.get(key)
@@ -183,15 +187,17 @@ def _last_batches(sealed: Sequence[Topic], led: Led, copying: Led) -> tuple[_Bat
     return unknown, known
 
 
-async def check_same_ends(follower: LinkController, cluster: SourceCluster, sealed: Sequence[Topic], led: Led) -> None:
-    places = await in_slices(places_of, sealed)
-    ends = await _source_ends(follower, cluster, sealed, places)
+async def check_same_ends(
+    controller: LinkController, cluster: SourceCluster, sealed: Sequence[Topic], led: Led
+) -> None:
+    places = await in_slices(partition_keys, sealed)
+    ends = await _source_ends(controller, cluster, sealed, places)
     for place, key in places.items():
         if ends[key] != led[key].high_watermark:
             raise not_yet(f"the source still takes writes to topic {place[0]!r}")
     for place, key in places.items():
         if (final := led[key].final) is not None and final.open_transactions:
-            stable = await follower.remote.source.offsets(cluster, [place], LATEST, read_committed=True)
+            stable = await controller.remote.source.offsets(cluster, [place], LATEST, read_committed=True)
             if _number(stable[place]) < ends[key]:
                 raise not_yet(f"the source has an open transaction in {_name(place)}")
             text = f"{_name(place)} has a transaction whose marker the source removed before it was copied"
@@ -200,37 +206,40 @@ async def check_same_ends(follower: LinkController, cluster: SourceCluster, seal
             )
 
 
-async def read_groups(follower: LinkController, cluster: SourceCluster) -> Reading:
+async def read_groups(controller: LinkController, cluster: SourceCluster) -> Reading:
     """The offsets of all groups that the link's user may read. Those in the topics of `cluster` are decided."""
-    if not follower.link.settings.groups:
+    if not controller.link.settings.groups:
         return Reading({}, {}, {}, [])
     # Kafka before 2.8 creates this topic if it is asked for by name.
-    wanted = [OFFSETS_TOPIC] if follower.topics.sees_offsets_topic else []
-    before = await follower.remote.metadata(wanted) if wanted else cluster
-    reading = await follower.groups.read(cluster, stable_in=cluster.topics)
+    wanted = [OFFSETS_TOPIC] if controller.topics.sees_offsets_topic else []
+    before = await controller.remote.metadata(wanted) if wanted else cluster
+    reading = await controller.groups.read(cluster, stable_in=cluster.topics)
     if reading.verdict.waits:
         raise not_yet(reading.verdict.waits[0])
     if wanted:
         is_led = has_all_coordinators(replace(before, brokers=cluster.brokers))
-        if not is_led or (await follower.remote.metadata(wanted)).topics != before.topics:
+        if not is_led or (await controller.remote.metadata(wanted)).topics != before.topics:
             raise not_yet("a group coordinator of the source is not available")
     return reading
 
 
 async def _source_ends(
-    follower: LinkController, cluster: SourceCluster, topics: Sequence[Topic], places: Mapping[TopicPartitionTuple, Key]
+    controller: LinkController,
+    cluster: SourceCluster,
+    topics: Sequence[Topic],
+    places: Mapping[TopicPartitionTuple, Key],
 ) -> dict[Key, int]:
     for topic in topics:
         if (why := why_not_continued(topic, cluster, {}, {})) is not None:
             raise not_yet(f"topic {topic.name!r}: {why}")
         if len(cluster.topics[topic.name].leaders) > len(topic.partitions):
             raise not_yet(f"topic {topic.name!r} has more partitions at the source")
-    ends = await follower.progress.read_source_ends(cluster, topics)
+    ends = await controller.progress.read_source_ends(cluster, topics)
     for place, key in places.items():
         if key not in ends:
-            follower.remote.prefer_another_broker()
+            controller.remote.prefer_another_broker()
             raise not_yet(
-                str(follower.progress.failures.get(place, f"the source does not tell the end of {_name(place)}"))
+                str(controller.progress.failures.get(place, f"the source does not tell the end of {_name(place)}"))
             )
     return ends
 

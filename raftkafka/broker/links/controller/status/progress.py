@@ -31,6 +31,8 @@ CURRENT_S: Final = 15.0
 """An older end offset of the source does not prove that nothing is missing."""
 DOUBT_S: Final = 60.0
 """A partition that a new controller first sees later than this is taken for a new one."""
+UNKNOWN: Final = -1
+"""An offset or a lag that is not known."""
 
 Key = tuple[TopicId, int]
 Led = dict[Key, LedMirror]
@@ -48,18 +50,18 @@ class SourceEnd(NamedTuple):
     seen_at: float
 
 
-def places_of(topics: Sequence[Topic]) -> dict[TopicPartitionTuple, Key]:
+def partition_keys(topics: Sequence[Topic]) -> dict[TopicPartitionTuple, Key]:
     return {(t.name, p.index): (t.topic_id, p.index) for t in sliced(topics) for p in t.partitions}
 
 
 class Progress:
     """`led` has the latest report of each partition whose leader has answered. `failures` are by the source's places."""
 
-    def __init__(self, site: ControllerContext, remote: Remote) -> None:
+    def __init__(self, context: ControllerContext, remote: Remote) -> None:
         self.led: Led = {}
         self.source_ends: dict[Key, SourceEnd] = {}
         self.failures: dict[TopicPartitionTuple, ApiError] = {}
-        self._site = site
+        self._context = context
         self._remote = remote
         self._lagging: set[NodeId] = set()
         self._stood: dict[Key, tuple[int, float]] = {}
@@ -104,7 +106,7 @@ class Progress:
 
     async def read_source_ends(self, cluster: SourceCluster, topics: Sequence[Topic]) -> dict[Key, int]:
         """The ends that the source has told now. It notes the failures."""
-        places = await in_slices(places_of, topics)
+        places = await in_slices(partition_keys, topics)
         found = await self._remote.source.offsets(cluster, places, LATEST)
         return await in_slices(self._note_ends, places, found)
 
@@ -142,7 +144,7 @@ class Progress:
 
         async def ask(node_id: NodeId) -> tuple[LedMirror, ...] | None:
             request = DescribeMirrors(
-                broker_id=self._site.live.file.node_id,
+                broker_id=self._context.live.file.node_id,
                 link=self._remote.link.name,
                 topic_ids=tuple(by_node[node_id]),
                 throttled_rate=rate and min(rate, max(1, int(unit * weights[node_id]))),
@@ -150,7 +152,7 @@ class Progress:
             )
             timeout_s = FINAL_TIMEOUT_S if is_final and node_id in leaders else POLL_TIMEOUT_S
             try:
-                response = await self._site.peers.request(node_id, request, timeout_s=timeout_s, purpose=MIRRORS)
+                response = await self._context.peers.request(node_id, request, timeout_s=timeout_s, purpose=MIRRORS)
             except (PeerUnavailableError, ApiError):
                 self._lagging.discard(node_id)
                 return None

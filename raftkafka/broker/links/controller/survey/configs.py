@@ -25,21 +25,21 @@ _Configs = Mapping[str, SourceConfig]
 _ByTopic = Mapping[str, _Configs | ApiError]
 
 
-async def read(names: Collection[str], follower: LinkController) -> _ByTopic:
+async def read(names: Collection[str], controller: LinkController) -> _ByTopic:
     """Raises ApiError."""
-    return await follower.remote.source.configs(ResourceType.TOPIC, sorted(names))
+    return await controller.remote.source.configs(ResourceType.TOPIC, sorted(names))
 
 
 def examine(
-    found: Findings, site: ControllerContext, topics: Sequence[SourceTopic], answer: _ByTopic | ApiError
+    found: Findings, context: ControllerContext, topics: Sequence[SourceTopic], answer: _ByTopic | ApiError
 ) -> set[str]:
     """Returns the topics that are tiered here. May pause."""
-    brokers, tiered = broker_count(site.store.image), set[str]()
+    brokers, tiered = broker_count(context.store.image), set[str]()
     for topic in sliced(topics):
         theirs = answer if isinstance(answer, ApiError) else answer[topic.name]
         if isinstance(theirs, ApiError):
             _unread(found, topic.name, theirs, is_of_all=theirs is answer)
-        elif _configs(found, site, topic.name, theirs):
+        elif _configs(found, context, topic.name, theirs):
             tiered.add(topic.name)
         if 0 < brokers < topic.replication_factor:
             least = 0 if isinstance(theirs, ApiError) else number_of(theirs, "min.insync.replicas")
@@ -55,17 +55,17 @@ def _unread(found: Findings, name: str, error: ApiError, *, is_of_all: bool) -> 
         found.note("config", f"{text} of sizes and timestamps do not follow; {_BY_HAND}", topic=name)
 
 
-def _configs(found: Findings, site: ControllerContext, name: str, theirs: _Configs) -> bool:
-    others, refusals = mirrored_configs(theirs, site.live.log)
+def _configs(found: Findings, context: ControllerContext, name: str, theirs: _Configs) -> bool:
+    others, refusals = mirrored_configs(theirs, context.live.log)
     for refusal in refusals:
         found.note("config", f"a config is left out: {refusal}", topic=name)
     if untold := untold_configs(theirs):
         text = f"some configs do not follow, because the source does not tell them: {', '.join(untold)}; {_BY_HAND}"
         found.note("config", text, topic=name)
-    tiering, why = tiering_of(site, name, theirs, {}, others)
+    tiering, why = tiering_of(context, name, theirs, {}, others)
     if why is not None:
         found.note("config", why, topic=name)
-    most = site.live.file.network.request_max_bytes
+    most = context.live.file.network.request_max_bytes
     # With Kafka's default or more here, a larger request needs a higher limit at the source too, which `limits` reports.
     if most < min(number_of(theirs, "max.message.bytes"), NetworkSettings().request_max_bytes):
         found.note("limits", f"its max.message.bytes exceeds socket.request.max.bytes={most} here", topic=name)

@@ -8,8 +8,8 @@ from typing import Final, NamedTuple
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.link_controller import LinkController
+from raftkafka.broker.links.controller.metadata.group_failures import may_be_lacking
 from raftkafka.broker.links.controller.metadata.groups import Reading
-from raftkafka.broker.links.controller.metadata.setbacks import may_be_lacking
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.decide.available_brokers import available_brokers
@@ -33,18 +33,18 @@ class Timed(NamedTuple):
 NO_GROUPS: Final = Timed(Reading({}, {}, {}, []), 0.0, 0.0)
 
 
-async def read(follower: LinkController) -> Timed:
+async def read(controller: LinkController) -> Timed:
     """Raises ApiError."""
-    if not follower.link.settings.groups:
+    if not controller.link.settings.groups:
         return NO_GROUPS
-    now, remote = asyncio.get_running_loop().time, follower.remote
+    now, remote = asyncio.get_running_loop().time, controller.remote
     # A promotion has its connections already, so connecting does not count.
     cluster = await remote.metadata([])
     await asyncio.gather(*[remote.metadata([], node_id=each) for each in cluster.brokers])
     asked_at = now()
     await remote.metadata([])
     began = now()
-    return Timed(await follower.groups.read(cluster), now() - began, began - asked_at)
+    return Timed(await controller.groups.read(cluster), now() - began, began - asked_at)
 
 
 def with_configs(reading: Reading) -> list[str]:
@@ -56,14 +56,14 @@ def count(reading: Reading, topics: Collection[str]) -> int:
     return sum(any(topic in topics for topic, _ in each) for each in sliced(reading.offsets.values()))
 
 
-def examine(found: Findings, follower: LinkController, reading: Reading) -> None:
+def examine(found: Findings, controller: LinkController, reading: Reading) -> None:
     """May pause."""
-    site = follower.site
+    context = controller.context
     _unread(found, reading)
-    for name in follower.selection.named_groups:
+    for name in controller.selection.named_groups:
         if name not in reading.groups and "." not in name and not reading.gaps:
             found.note("group", "does not exist at the source, or the link's user may not describe it", group=name)
-    settings = site.live.file.groups
+    settings = context.live.file.groups
     for name, group in sliced(reading.groups.items()):
         if (why := _why_not_served(group.kind, settings)) is not None:
             found.note("group", why, group=name)
@@ -78,7 +78,7 @@ def examine(found: Findings, follower: LinkController, reading: Reading) -> None
             text = f"commits more metadata than offset.metadata.max.bytes={most} allows here, so its commits will fail"
             found.note("limits", text, group=name)
     if reading.offsets:
-        _offsets_topic(found, site)
+        _offsets_topic(found, context)
 
 
 def _unread(found: Findings, reading: Reading) -> None:
@@ -119,22 +119,22 @@ def _why_not_served(kind: str, settings: GroupSettings) -> str | None:
     return None
 
 
-def _offsets_topic(found: Findings, site: ControllerContext) -> None:
-    image, factor = site.store.image, site.live.file.groups.offsets_topic_replication_factor or 0
+def _offsets_topic(found: Findings, context: ControllerContext) -> None:
+    image, factor = context.store.image, context.live.file.groups.offsets_topic_replication_factor or 0
     if OFFSETS_TOPIC not in image.topic_ids and factor > len(available_brokers(image)):
         text = f"offsets.topic.replication.factor={factor} needs more brokers here, so no offsets can be stored"
         found.note("promotion", f"{text}, and a promotion waits for that")
 
 
 def examine_configs(
-    found: Findings, site: ControllerContext, configs: Mapping[str, Mapping[str, SourceConfig] | ApiError]
+    found: Findings, context: ControllerContext, configs: Mapping[str, Mapping[str, SourceConfig] | ApiError]
 ) -> None:
     """May pause."""
     for name, theirs in sliced(configs.items()):
         refusals: list[str] = []
         if not isinstance(theirs, ApiError):
             own = {key: each.value for key, each in theirs.items() if each.is_own}
-            list(decide.configure_group(site.store.image, name, own, site.live.file.groups, refusals.append))
+            list(decide.configure_group(context.store.image, name, own, context.live.file.groups, refusals.append))
         elif theirs.code is ErrorCode.GROUP_AUTHORIZATION_FAILED:
             text = "the link's user lacks the right DescribeConfigs, so no group configs follow"
             found.note("rights", text, group=name)

@@ -53,20 +53,20 @@ _MAXIMA: Final[Mapping[str, Mapping[str, str]]] = {
 """What follows from a lower value here, by the kind of group that it concerns."""
 
 
-async def read(node_id: int, follower: LinkController) -> _Configs:
+async def read(node_id: int, controller: LinkController) -> _Configs:
     """The configs of the broker at which the follower begins. Raises ApiError."""
-    [theirs] = (await follower.remote.source.configs(ResourceType.BROKER, [str(node_id)])).values()
+    [theirs] = (await controller.remote.source.configs(ResourceType.BROKER, [str(node_id)])).values()
     if isinstance(theirs, ApiError):
         raise theirs
     return theirs
 
 
-def examine(found: Findings, site: ControllerContext, theirs: _Configs, *, kinds: Collection[str]) -> None:
+def examine(found: Findings, context: ControllerContext, theirs: _Configs, *, kinds: Collection[str]) -> None:
     """`kinds` are those of the source's groups."""
-    ours = replace(site.live.file, log=site.live.log)
+    ours = replace(context.live.file, log=context.live.log)
     for name, value, effect in (*_numbers(theirs, ours, kinds), *_switches(theirs, ours, kinds)):
         found.note("limits", f"{name} is {theirs[name].value[:200]} at the source and {value} here, so {effect}")
-    refuses_all = ours.authorizer.enabled and not ours.authorizer.allow_without_acls and not site.store.image.acls
+    refuses_all = ours.authorizer.enabled and not ours.authorizer.allow_without_acls and not context.store.image.acls
     if refuses_all and _text(theirs, "authorizer.class.name") == "":
         found.note("limits", "the source has no authorizer and this cluster has one, so applications need ACLs here")
 

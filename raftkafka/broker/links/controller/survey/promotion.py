@@ -11,8 +11,8 @@ from typing import Final
 
 from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.promotion.promotion import ANSWER_S
-from raftkafka.broker.links.controller.status.description import standstills
-from raftkafka.broker.links.controller.status.progress import places_of
+from raftkafka.broker.links.controller.status import standstills
+from raftkafka.broker.links.controller.status.progress import partition_keys
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide.links import topics_of
@@ -36,10 +36,10 @@ POLL_S: Final = 0.2
 _ADVICE: Final = "leave out unused groups with --exclude-groups"
 
 
-def examine_link(found: Findings, follower: LinkController) -> None:
+def examine_link(found: Findings, controller: LinkController) -> None:
     """The state of an existing link and its mirrors. May pause."""
-    image, link = follower.site.store.image, follower.link
-    if not _exists(follower):
+    image, link = controller.context.store.image, controller.link
+    if not _exists(controller):
         return
     if link.state is LinkState.PAUSED:
         found.note("promotion", "the link is paused, so a promotion is refused; resume it")
@@ -55,7 +55,8 @@ def examine_link(found: Findings, follower: LinkController) -> None:
 def examine_standstills(found: Findings, running: LinkController) -> None:
     """May pause."""
     if running.link.state is LinkState.ACTIVE:
-        for name, why in sliced(standstills(running).items()):
+        reasons = standstills.by_topic(running.context.store.image, running.link, running.progress)
+        for name, why in sliced(reasons.items()):
             found.note("promotion", f"does not catch up, and a promotion waits for that: {why}", topic=name)
 
 
@@ -81,16 +82,16 @@ def _lacks_leader(image: Image, topic: Topic) -> bool:
     return any(not image.is_active(each.leader) for each in sliced_rows(topic.partitions))
 
 
-def _exists(follower: LinkController) -> bool:
-    return follower.site.store.image.links.get(follower.link.name) == follower.link
+def _exists(controller: LinkController) -> bool:
+    return controller.context.store.image.links.get(controller.link.name) == controller.link
 
 
-async def examine_transactions(found: Findings, follower: LinkController, cluster: SourceCluster) -> None:
+async def examine_transactions(found: Findings, controller: LinkController, cluster: SourceCluster) -> None:
     """Watch the transactions that are open in the topics of an existing link, until they end or TRANSACTION_S is over."""
-    if not _exists(follower):
+    if not _exists(controller):
         return
-    source, now = follower.remote.source, asyncio.get_running_loop().time
-    places = await in_slices(places_of, await follower.mirrors(MirrorState.COPYING, MirrorState.PROMOTING))
+    source, now = controller.remote.source, asyncio.get_running_loop().time
+    places = await in_slices(partition_keys, await controller.mirrors(MirrorState.COPYING, MirrorState.PROMOTING))
     ends = await source.offsets(cluster, places, LATEST)
     stable = await source.offsets(cluster, places, LATEST, read_committed=True)
     begins = {

@@ -14,7 +14,15 @@ from functools import partial
 from typing import Final, TypeVar
 
 from raftkafka.broker.links.controller.link_controller import LinkController
-from raftkafka.broker.links.controller.survey import configs, groups, limits, promotion, rights, room, topics
+from raftkafka.broker.links.controller.survey import (
+    acls_and_quotas,
+    configs,
+    disk_space,
+    groups,
+    limits,
+    promotion,
+    topics,
+)
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.configs import ResourceType
@@ -36,8 +44,8 @@ _T = TypeVar("_T")
 class Survey:
     """One examination, with a follower that is not running."""
 
-    def __init__(self, follower: LinkController) -> None:
-        self._follower = follower
+    def __init__(self, controller: LinkController) -> None:
+        self._controller = controller
         self._found = Findings()
         self._now = asyncio.get_running_loop().time
         self._deadline = self._now() + STEPS_S
@@ -46,12 +54,12 @@ class Survey:
 
     async def reach(self) -> SourceCluster:
         """The metadata of the source. Raises ApiError if that is unusable or this cluster itself."""
-        cluster = await self._follower.remote.metadata(None)
-        image = self._follower.site.store.image
+        cluster = await self._controller.remote.metadata(None)
+        image = self._controller.context.store.image
         own = {(one.host, one.port) for each in image.brokers.values() for one in each.listeners}
         # Clusters from one container image may have the same id.
         if cluster.cluster_id == image.cluster_id and own & set(cluster.brokers.values()):
-            servers = self._follower.link.settings.bootstrap_servers
+            servers = self._controller.link.settings.bootstrap_servers
             raise ApiError(ErrorCode.INVALID_REQUEST, f"{servers} is this cluster, and a cluster cannot follow itself")
         return cluster
 
@@ -62,14 +70,14 @@ class Survey:
         follower of a link that exists. Raises ApiError.
         """
         cluster = await self.reach()
-        selected = await in_slices(self._follower.topics.selected, cluster)
+        selected = await in_slices(self._controller.topics.selected, cluster)
         if existing is not None:
-            existing += [each.name for each in selected if each.name in self._follower.site.store.image.topic_ids]
+            existing += [each.name for each in selected if each.name in self._controller.context.store.image.topic_ids]
         group_count = 0
         await asyncio.gather(*[self._broker(cluster, each) for each in sorted(cluster.brokers)])
         if not self._found:
             group_count = await self._examine(cluster, selected, groups_s=LONG_S if existing is None else USUAL_S)
-        await in_slices(promotion.examine_link, self._found, self._follower)
+        await in_slices(promotion.examine_link, self._found, self._controller)
         if running is not None:
             await in_slices(promotion.examine_standstills, self._found, running)
         return CheckLinkResponse(
@@ -82,7 +90,7 @@ class Survey:
 
     async def _broker(self, cluster: SourceCluster, node_id: int) -> None:
         try:
-            await self._follower.remote.metadata([], node_id=node_id)
+            await self._controller.remote.metadata([], node_id=node_id)
         except ApiError as error:
             host, port = cluster.brokers[node_id]
             text = f"broker {node_id} of the source advertises {host}:{port}, which this cluster cannot use: {error.message}"
@@ -90,16 +98,16 @@ class Survey:
 
     async def _examine(self, cluster: SourceCluster, selected: list[SourceTopic], *, groups_s: float) -> int:
         """Returns the number of groups with offsets in the selected topics."""
-        found, follower, first = self._found, self._follower, min(cluster.brokers)
-        site, names, brokers = follower.site, {each.name for each in selected}, cluster.brokers.values()
+        found, controller, first = self._found, self._controller, min(cluster.brokers)
+        context, names, brokers = controller.context, {each.name for each in selected}, cluster.brokers.values()
         optional = asyncio.gather(
             self._apart(brokers, LONG_S, partial(self._timed, partial(configs.read, names))),
             self._groups(brokers, groups_s),
-            self._apart(brokers, USUAL_S, partial(self._timed, lambda own: own.rights.findings())),
-            self._apart(brokers, USUAL_S, rights.read_users),
+            self._apart(brokers, USUAL_S, partial(self._timed, lambda own: own.acls_and_quotas.findings())),
+            self._apart(brokers, USUAL_S, acls_and_quotas.read_users),
             # Only a broker itself describes its configs.
             self._apart([cluster.brokers[first]], SHORT_S, partial(limits.read, first)),
-            self._apart(brokers, SHORT_S, room.read),
+            self._apart(brokers, SHORT_S, disk_space.read),
         )
         try:
             await self._required(cluster, selected)
@@ -108,40 +116,42 @@ class Survey:
             await asyncio.gather(optional, return_exceptions=True)
             raise
         of_topics, (reading, seconds, round_trip_s), of_rights, users, settings, sizes = await optional
-        tiered = await in_slices(configs.examine, found, site, selected, of_topics)
+        tiered = await in_slices(configs.examine, found, context, selected, of_topics)
         if not isinstance(sizes, ApiError):  # a tiered topic gives up its room when a disk fills
-            await in_slices(room.examine, found, site, [each for each in selected if each.name not in tiered], *sizes)
-        await in_slices(rights.examine, found, follower, of_rights, users)
+            await in_slices(
+                disk_space.examine, found, context, [each for each in selected if each.name not in tiered], *sizes
+            )
+        await in_slices(acls_and_quotas.examine, found, controller, of_rights, users)
         if not isinstance(settings, ApiError):
-            limits.examine(found, site, settings, kinds={each.kind for each in reading.groups.values()})
+            limits.examine(found, context, settings, kinds={each.kind for each in reading.groups.values()})
         promotion.examine_pace(found, groups_s=seconds, others_s=self._others_s, round_trip_s=round_trip_s)
         return await in_slices(groups.count, reading, names)
 
     async def _groups(self, brokers: Collection[tuple[str, int]], seconds: float) -> groups.Timed:
-        found, follower = self._found, self._follower
+        found, controller = self._found, self._controller
         timed = await self._apart(brokers, seconds, groups.read)
         if isinstance(timed, ApiError):
             promotion.without_groups(found, timed, waited_s=seconds)
             return groups.NO_GROUPS
-        await in_slices(groups.examine, found, follower, timed.reading)
+        await in_slices(groups.examine, found, controller, timed.reading)
         if names := groups.with_configs(timed.reading):
             read = await self._apart(brokers, USUAL_S, lambda own: own.remote.source.configs(ResourceType.GROUP, names))
             of_groups = dict.fromkeys(names, read) if isinstance(read, ApiError) else read
-            await in_slices(groups.examine_configs, found, follower.site, of_groups)
+            await in_slices(groups.examine_configs, found, controller.context, of_groups)
         return timed
 
     async def _required(self, cluster: SourceCluster, selected: list[SourceTopic]) -> None:
-        found, follower = self._found, self._follower
-        await topics.examine(found, follower, cluster, selected)
+        found, controller = self._found, self._controller
+        await topics.examine(found, controller, cluster, selected)
         # A large or distant source must not prevent its link by a search that only informs.
         try:
             async with self._within(SHORT_S):
-                await topics.examine_formats(found, follower, cluster, selected)
+                await topics.examine_formats(found, controller, cluster, selected)
         except TimeoutError:
             found.note("format", "not all logs could be searched for old formats in time")
         with suppress(TimeoutError):
             async with self._within(USUAL_S):
-                await promotion.examine_transactions(found, follower, cluster)
+                await promotion.examine_transactions(found, controller, cluster)
 
     async def _timed(self, step: Callable[[LinkController], Awaitable[_T]], own: LinkController) -> _T:
         """For a step that a promotion repeats."""
@@ -157,10 +167,10 @@ class Survey:
         self, brokers: Collection[tuple[str, int]], seconds: float, step: Callable[[LinkController], Awaitable[_T]]
     ) -> _T | ApiError:
         """Run a step with a follower of its own, which begins at these brokers. Return its result or its failure."""
-        link = self._follower.link
+        link = self._controller.link
         servers = ",".join([f"[{host}]:{port}" for host, port in brokers])
         own = LinkController(
-            self._follower.site, replace(link, settings=replace(link.settings, bootstrap_servers=servers))
+            self._controller.context, replace(link, settings=replace(link.settings, bootstrap_servers=servers))
         )
         try:
             async with self._within(seconds):

@@ -25,19 +25,19 @@ _NOWHERE: Final = 1 << 62
 
 
 async def examine(
-    found: Findings, follower: LinkController, cluster: SourceCluster, topics: Sequence[SourceTopic]
+    found: Findings, controller: LinkController, cluster: SourceCluster, topics: Sequence[SourceTopic]
 ) -> None:
     """Raises ApiError."""
-    await _absent(found, follower, cluster, topics)
-    site = follower.site
-    image = site.store.image
-    new = [each for each in topics if not decide.has_mirror(image, follower.link.name, each.name)]
-    for refusal in (await follower.topics.conflicts(cluster, new, continues_logs=True)).values():
+    await _absent(found, controller, cluster, topics)
+    context = controller.context
+    image = context.store.image
+    new = [each for each in topics if not decide.has_mirror(image, controller.link.name, each.name)]
+    for refusal in (await controller.topics.conflicts(cluster, new, continues_logs=True)).values():
         found.note("topic", refusal.message, refusal.code)
 
     def compare() -> None:
         for theirs in sliced(new):
-            if why := decide.why_not_created(image, theirs.name, site.live.file.default_replication_factor):
+            if why := decide.why_not_created(image, theirs.name, context.live.file.default_replication_factor):
                 found.note("topic", why.message, why.code, topic=theirs.name)
         for theirs in sliced(topics):
             if any(each.node_id not in cluster.brokers for each in theirs.leaders):
@@ -47,17 +47,17 @@ async def examine(
     await in_slices(compare)
     # A fetch beyond the end of a log shows the right to read, and returns no records.
     wanted = {(each.name, 0): (_NOWHERE, 1) for each in topics}
-    for (name, _), first in (await follower.remote.source.first_batches(cluster, wanted)).items():
+    for (name, _), first in (await controller.remote.source.first_batches(cluster, wanted)).items():
         if isinstance(first, ApiError) and first.code is not ErrorCode.OFFSET_OUT_OF_RANGE:
             found.refused(name, first, "Read")
 
 
 async def _absent(
-    found: Findings, follower: LinkController, cluster: SourceCluster, topics: Sequence[SourceTopic]
+    found: Findings, controller: LinkController, cluster: SourceCluster, topics: Sequence[SourceTopic]
 ) -> None:
-    mirrors = {each.name: None for each in await follower.mirrors(MirrorState.COPYING)}
-    absent = [each for each in dict.fromkeys(follower.selection.named_topics) | mirrors if each not in cluster.topics]
-    for each in (await follower.remote.metadata(absent)).topics.values():
+    mirrors = {each.name: None for each in await controller.mirrors(MirrorState.COPYING)}
+    absent = [each for each in dict.fromkeys(controller.selection.named_topics) | mirrors if each not in cluster.topics]
+    for each in (await controller.remote.metadata(absent)).topics.values():
         if each.error_code is ErrorCode.TOPIC_AUTHORIZATION_FAILED:
             found.refused(each.name, ApiError(each.error_code), "Read")  # it implies Describe
         elif each.name in mirrors:
@@ -73,15 +73,15 @@ async def _absent(
 
 
 async def examine_formats(
-    found: Findings, follower: LinkController, cluster: SourceCluster, topics: Sequence[SourceTopic]
+    found: Findings, controller: LinkController, cluster: SourceCluster, topics: Sequence[SourceTopic]
 ) -> None:
     """Formats only rise, so the oldest batch of a log has its oldest format."""
     places = [(each.name, index) for each in topics for index in range(len(each.leaders))]
-    starts = await follower.remote.source.offsets(cluster, places, EARLIEST)
+    starts = await controller.remote.source.offsets(cluster, places, EARLIEST)
     places.sort(key=lambda each: each[1])  # one partition of each topic first
     for at in range(0, len(places), SAMPLES_AT_ONCE):
         some = places[at : at + SAMPLES_AT_ONCE]
         wanted = {each: (start, SAMPLE_BYTES) for each in some if isinstance(start := starts[each], int)}
-        for (name, _), first in (await follower.remote.source.first_batches(cluster, wanted)).items():
+        for (name, _), first in (await controller.remote.source.first_batches(cluster, wanted)).items():
             if isinstance(first, tuple) and first.is_converted:
                 found.note("format", OLD_FORMAT, topic=name)

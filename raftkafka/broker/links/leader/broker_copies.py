@@ -45,7 +45,7 @@ def is_behind(copy: Copy) -> bool:
     return copy.source_end < 0 or copy.wanted(1).offset < copy.source_end
 
 
-class Intake:
+class BrokerCopies:
     """The copies that come from one broker of the source.
 
     `give_back` receives a copy that has failed here, with the reason. `start_moved` is called for a log start that has

@@ -32,7 +32,7 @@ LAST_OFFSETS_S: Final = 2.0
 """How long a promotion by force tries to get offsets from a source that has answered lately."""
 
 
-class Takeover(Promotion):
+class ForcedPromotion(Promotion):
     _obstacles: Sequence[Obstacle] = ()
     """Why the last attempt has left topics sealed."""
     _has_begun = False
@@ -48,10 +48,10 @@ class Takeover(Promotion):
             self._has_begun, self._is_continued = True, not is_new
         if any(map(is_copying, topics)):
             await self._copy_last_offsets()
-        answered = await self._follower.progress.ask_leaders(topics)
+        answered = await self._controller.progress.ask_leaders(topics)
         await in_slices(self._note_source_ends, topics)
         if is_new:
-            self._silent_s = self._follower.remote.silent_s
+            self._silent_s = self._controller.remote.silent_s
         if is_new and not self._request.topics:
             await self._commit(partial(count_as_copies, link=self._request.name))
         sealed = await self._move(topics, MirrorState.FORCING)
@@ -63,27 +63,27 @@ class Takeover(Promotion):
             raise not_yet("a leader or a topic has changed meanwhile")
 
     async def _copy_last_offsets(self) -> None:
-        follower = self._follower
-        if follower.link.state is LinkState.ACTIVE and follower.remote.silent_s < LAST_OFFSETS_S:
+        controller = self._controller
+        if controller.link.state is LinkState.ACTIVE and controller.remote.silent_s < LAST_OFFSETS_S:
             with suppress(ApiError, TimeoutError):
                 async with asyncio.timeout(LAST_OFFSETS_S):
-                    await follower.measure()
-                    await follower.follow_groups()
+                    await controller.measure()
+                    await controller.follow_groups()
 
     def _note_source_ends(self, topics: Sequence[Topic]) -> None:
         for topic in sliced(topics):
             for state in topic.partitions:
                 key = topic.topic_id, state.index
-                self._ends_before[key] = max(self._ends_before.get(key, -1), self._follower.progress.source_end(key))
+                self._ends_before[key] = max(self._ends_before.get(key, -1), self._controller.progress.source_end(key))
 
     async def _final_reports(self, sealed: Sequence[Topic], answered: Led) -> tuple[Led, dict[TopicId, Obstacle]]:
         """A leader that has just been silent is not asked again, because the other topics would wait for it."""
-        site = self._follower.site
+        context = self._controller.context
         asked = await in_slices(
             lambda: [t for t in sliced(sealed) if all((t.topic_id, p.index) in answered for p in t.partitions)]
         )
-        led, _ = await self._follower.progress.ask_replicas(asked)
-        return led, await in_slices(obstacles_of, sealed, answered | led, site.live.log)
+        led, _ = await self._controller.progress.ask_replicas(asked)
+        return led, await in_slices(obstacles_of, sealed, answered | led, context.live.log)
 
     async def _open_some(self, ready: Sequence[Topic], led: Led, *, are_all: bool) -> None:
         """Unless the whole link ends, it is paused: a source that returns must change nothing here."""
@@ -92,7 +92,7 @@ class Takeover(Promotion):
             await self._commit(partial(promotions.promote_and_pause, name=name, sealed=ready, led=led))
         elif ready or is_whole:
             await self._commit(partial(promotions.promote, name=name, sealed=ready, led=led, ends_link=is_whole))
-        current = self._follower.site.store.image.topics
+        current = self._controller.context.store.image.topics
         opened = {each.topic_id for each in ready if not current.get(each.topic_id, each).is_mirrored}
         self._led |= {key: row for key, row in led.items() if key[0] in opened}
         if opened:
@@ -115,26 +115,26 @@ class Takeover(Promotion):
 
     def _report(self, topics: Sequence[Topic]) -> PromoteLinkResponse:
         if self._has_begun:
-            self._group_count = len(self._follower.groups)
+            self._group_count = len(self._controller.groups)
             self._notes = list(self._losses(topics))
         return super()._report(topics)
 
     def _losses(self, topics: Sequence[Topic]) -> Iterator[str]:
         yield "records that the source takes or took after its last answer are missing here"
-        if self._follower.link.settings.copies_acls:
+        if self._controller.link.settings.copies_acls:
             yield "an ACL that the source has revoked in its last seconds may still be in force here"
         if self._silent_s >= LAST_OFFSETS_S:
             yield f"the source had not answered for {self._silent_s:.0f} s or more"
         yield "groups may read some records again, or may have read records whose results are missing here"
         if any(row.final and row.final.aborted_transactions for row in sliced(self._led.values())):
             yield "an aborted transaction may have been committed at the source, and in other partitions here"
-        offsets = self._follower.site.store.image.topic_by_name(OFFSETS_TOPIC)
+        offsets = self._controller.context.store.image.topic_by_name(OFFSETS_TOPIC)
         if offsets is not None and any(each.leader == NO_NODE for each in offsets.partitions):
             yield f"a partition of {OFFSETS_TOPIC} has no leader here, so its groups wait until it has one"
         if not self._request.topics:
-            for name, refusal in sliced(sorted(self._follower.topics.refusals.items())):
+            for name, refusal in sliced(sorted(self._controller.topics.refusals.items())):
                 yield f"topic {name!r} of the source was not copied, or lacks partitions: {refusal.message}"
-        yield from self._follower.topics.final_notes({each.name for each in sliced(topics)})
+        yield from self._controller.topics.final_notes({each.name for each in sliced(topics)})
         for topic in sliced(topics):
             if topic.mirror and topic.mirror.reason:
                 yield f"topic {topic.name!r} was stopped: {topic.mirror.reason}"

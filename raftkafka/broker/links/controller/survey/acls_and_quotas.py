@@ -8,19 +8,19 @@ from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced
 
 
-async def read_users(follower: LinkController) -> list[str]:
+async def read_users(controller: LinkController) -> list[str]:
     """Raises ApiError."""
-    return await follower.remote.source.scram_users()
+    return await controller.remote.source.scram_users()
 
 
 def examine(
     found: Findings,
-    follower: LinkController,
+    controller: LinkController,
     rights: tuple[list[tuple[str, str]], list[str]] | ApiError,
     users: list[str] | ApiError,
 ) -> None:
     """`rights` is the result of `Rights.findings`. May pause."""
-    settings = follower.link.settings
+    settings = controller.link.settings
     if isinstance(rights, ApiError):
         wanted = ["ACLs"] * settings.copies_acls + ["quotas"] * settings.copies_quotas
         text = f"{' and '.join(wanted)} cannot be examined, and may not follow: {rights.message}"
@@ -34,7 +34,7 @@ def examine(
             "users", f"the source does not list its SCRAM users ({users.code.name}); each needs a new password here"
         )
         users, text = named_in_acls, "is named in an ACL, and needs a new password here if it logs in with SCRAM"
-    here = {each.user for each in sliced(follower.site.store.image.credentials)}
+    here = {each.user for each in sliced(controller.context.store.image.credentials)}
     for user in sliced(users):
         if user not in here:
             found.note("users", text, user=user)

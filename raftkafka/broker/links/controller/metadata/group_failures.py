@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Mapping
 from typing import Final, NamedTuple
 
 from raftkafka.broker.links.controller.metadata.lacking import is_lacking
+from raftkafka.broker.links.controller.summaries import NAME_CHARS, named
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced
 
@@ -17,8 +18,6 @@ PATIENCE_S: Final = 15.0
 """A failure that may pass becomes a problem after this time."""
 REFUSED_S: Final = 5.0
 """A promotion waits this long before it believes that a request which has never worked is not offered."""
-NAMES_SHOWN: Final = 10
-NAME_CHARS: Final = 100
 CAUSES_SHOWN: Final = 5
 
 
@@ -39,12 +38,6 @@ def may_be_lacking(error: ApiError) -> bool:
     return is_lacking(error) or error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
 
 
-def named(noun: str, names: Collection[str]) -> str:
-    shown = ", ".join([repr(each[:NAME_CHARS]) for each in sorted(names)[:NAMES_SHOWN]])
-    more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
-    return f"{noun}{'s' * (len(names) > 1)} {shown}{more}"
-
-
 def offsets_stay(groups: Collection[str]) -> str:
     return f"the offsets of {named('group', groups)} do not follow"
 
@@ -58,7 +51,7 @@ def sentences(effect: Callable[[Collection[str]], str], causes: Mapping[str, str
     return tuple([f"{effect(names)}: {cause[: 5 * NAME_CHARS]}" for cause, names in by_cause.items()])
 
 
-class Setbacks:
+class FailureJudge:
     """`effect` says what a failure means for some names. `has_worked`: such a request has once succeeded."""
 
     def __init__(self, effect: Callable[[Collection[str]], str], *, has_worked: bool = False) -> None:

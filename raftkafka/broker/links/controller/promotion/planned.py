@@ -10,12 +10,13 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
+from raftkafka.broker.links.controller.metadata.group_failures import offsets_stay
 from raftkafka.broker.links.controller.metadata.offset_sending import may_pass
-from raftkafka.broker.links.controller.metadata.setbacks import NAME_CHARS, offsets_stay
 from raftkafka.broker.links.controller.promotion import verification
 from raftkafka.broker.links.controller.promotion.promotion import Promotion, until
 from raftkafka.broker.links.controller.promotion.verification import not_yet, together
 from raftkafka.broker.links.controller.status.progress import Led
+from raftkafka.broker.links.controller.summaries import NAME_CHARS
 from raftkafka.metadata.decide import promotions
 from raftkafka.metadata.image import Topic
 from raftkafka.model.api.links import MirrorState
@@ -26,50 +27,50 @@ SOURCE_S: Final = 6.0
 """The first answer of the source. A silent one must not keep a promotion by force waiting."""
 
 
-class Switch(Promotion):
+class PlannedPromotion(Promotion):
     async def _attempt(self) -> None:
-        follower, self._notes = self._follower, []
+        controller, self._notes = self._controller, []
         if (topics := await self._left()) is None:
             return
-        verification.check_promotable(follower.link, topics)
+        verification.check_promotable(controller.link, topics)
         try:
             async with until(self._now() + SOURCE_S, "the source does not answer"):
-                cluster = await follower.remote.metadata([each.name for each in topics])
+                cluster = await controller.remote.metadata([each.name for each in topics])
         except ApiError as error:
             raise not_yet(f"{error.message}; if the source is lost, promote by force") from error
-        copying = await verification.check_quiet(follower, cluster, topics, self._request.quiet_ms)
-        with follower.resting():
+        copying = await verification.check_quiet(controller, cluster, topics, self._request.quiet_ms)
+        with controller.resting():
             await self._switch(topics, copying)
 
     async def _switch(self, topics: Sequence[Topic], copying: Led) -> None:
-        follower, names = self._follower, [each.name for each in topics]
-        self._notes += await follower.finish(topics, only=self._request.topics)
-        if follower.groups.of_configs.waits:
-            raise not_yet(follower.groups.of_configs.waits[0])
-        self._notes += follower.groups.of_configs.notes
+        controller, names = self._controller, [each.name for each in topics]
+        self._notes += await controller.finish(topics, only=self._request.topics)
+        if controller.groups.of_configs.waits:
+            raise not_yet(controller.groups.of_configs.waits[0])
+        self._notes += controller.groups.of_configs.notes
         if {each.topic_id for each in await self._left() or ()} != {each.topic_id for each in topics}:
             raise not_yet("new topics of the source are being copied")
         sealed = await self._move(topics, MirrorState.PROMOTING)
         try:
             _, cluster = await together(
-                self._retried(partial(self._settle, sealed)), follower.remote.agreed_metadata(names)
+                self._retried(partial(self._settle, sealed)), controller.remote.agreed_metadata(names)
             )
             await together(
-                verification.check_checksums(follower, cluster, sealed, self._led, copying=copying),
+                verification.check_checksums(controller, cluster, sealed, self._led, copying=copying),
                 self._retried(partial(self._copy_last_offsets, cluster, sealed)),
             )
             await verification.check_same_ends(
-                follower, await follower.remote.agreed_metadata(names), sealed, self._led
+                controller, await controller.remote.agreed_metadata(names), sealed, self._led
             )
             await self._open(sealed)
         except ApiError:
             with suppress(ApiError):  # otherwise the follower does it
-                await follower.site.commit(partial(promotions.unseal, sealed))
+                await controller.context.commit(partial(promotions.unseal, sealed))
             raise
 
     async def _copy_last_offsets(self, cluster: SourceCluster, sealed: Sequence[Topic]) -> None:
-        groups = self._follower.groups
-        reading = await verification.read_groups(self._follower, cluster)
+        groups = self._controller.groups
+        reading = await verification.read_groups(self._controller, cluster)
         outcomes = await groups.copy(reading, sealed, self._led, is_final=True)
         for name, error in outcomes.items():
             if error is not None and may_pass(error):

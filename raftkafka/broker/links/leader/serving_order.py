@@ -14,7 +14,7 @@ PATIENCE_S: Final = 1.0
 """A batch that does not fit into the rest of one response comes first in a later one."""
 
 
-class Rotation:
+class ServingOrder:
     """Responses are numbered as rounds."""
 
     def __init__(self) -> None:

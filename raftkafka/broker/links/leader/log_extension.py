@@ -15,7 +15,7 @@ from raftkafka.storage.log import Log
 FILLERS_AT_ONCE: Final = 16
 
 
-class Extension:
+class LogExtension:
     """It holds for one leader of the source. `abort` is that of `LostMarkers`. The methods may pause, and raise
     UnknownOutcomeError and what `append` raises.
     """

@@ -15,10 +15,10 @@ from typing import Any, Final, NamedTuple
 
 from raftkafka.broker.access.audit import audit_acls
 from raftkafka.broker.controller.context import ControllerContext
-from raftkafka.broker.links.controller.metadata import right_words as words
+from raftkafka.broker.links.controller.metadata import acl_quota_messages as words
 from raftkafka.broker.links.controller.metadata.lacking import is_lacking
+from raftkafka.broker.links.controller.selection import Selection
 from raftkafka.broker.links.remote import Remote
-from raftkafka.broker.links.selection import Selection
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import AddAcl, Command, RemoveAcl
 from raftkafka.metadata.decide import link_rights as decide
@@ -52,11 +52,11 @@ _ACLS: Final = _Kind("acls", "ACL", "Describe")
 _QUOTAS: Final = _Kind("quotas", "quota", "DescribeConfigs")
 
 
-class Rights:
+class AclsAndQuotas:
     """Methods raise ApiError. Those that follow return why single ACLs or quotas differ from the source's."""
 
-    def __init__(self, site: ControllerContext, remote: Remote, selection: Selection) -> None:
-        self._site = site
+    def __init__(self, context: ControllerContext, remote: Remote, selection: Selection) -> None:
+        self._context = context
         self._remote = remote
         self._selection = selection
         self._notes: dict[_Kind, list[str]] = {_ACLS: [], _QUOTAS: []}
@@ -99,13 +99,13 @@ class Rights:
             if isinstance(theirs, SourceAcls):
                 acls = await in_slices(list, filter(self._is_selected, sliced(theirs.acls)))
             if self._follows(kind):
-                told = (await in_slices(self._planned, self._site.store.image, theirs))[1]
+                told = (await in_slices(self._planned, self._context.store.image, theirs))[1]
                 for say in (words.problems, words.removals, words.extras):
                     found += [(kind.name, each) for each in await in_slices(say, kind.noun, told)]
         if acls and self._follows(_ACLS):
-            if not self._site.live.file.authorizer.class_name:
+            if not self._context.live.file.authorizer.class_name:
                 found.append(("acls", "this cluster has no authorizer, so it stores the ACLs without enforcing them"))
-            if self._site.store.image.feature_level < LINK_MEMORY:
+            if self._context.store.image.feature_level < LINK_MEMORY:
                 text = (
                     f"below feature level {LINK_MEMORY} a link can bring a revoked right back; run rk cluster upgrade"
                 )
@@ -143,18 +143,18 @@ class Rights:
                     raise ApiError(error.code, f"{text}, or use rk link alter --no-{kind.name}") from error
                 if not is_lacking(error):
                     raise
-                has_copied = getattr(self._site.store.image.copied_rights.get(link.name, NOTHING_COPIED), kind.name)
+                has_copied = getattr(self._context.store.image.copied_rights.get(link.name, NOTHING_COPIED), kind.name)
                 if has_copied and error.code is not ErrorCode.SECURITY_DISABLED:
                     text = f"the source no longer lists its {kind.noun}s; if that stays so, use rk link alter --no-{kind.name}"
                     raise ApiError(error.code, text) from error
                 self._notes[kind] = _unlisted(kind, error)
                 return []
-            commands, told = await in_slices(self._planned, self._site.store.image, theirs)
+            commands, told = await in_slices(self._planned, self._context.store.image, theirs)
             if commands or is_final:
                 theirs = await self._agreed(kind, link.source_cluster_id)
-                commands, told = await in_slices(self._planned, self._site.store.image, theirs)
+                commands, told = await in_slices(self._planned, self._context.store.image, theirs)
             if commands:
-                await self._site.commit(partial(self._audited, theirs))
+                await self._context.commit(partial(self._audited, theirs))
         if not is_final:
             told.withheld = await in_slices(self._lasting, kind, told.withheld, theirs)
         self._notes[kind] = words.extras(kind.noun, told)
@@ -173,7 +173,7 @@ class Rights:
     async def _read(self, kind: _Kind, cluster_id: str, node_id: int | None = None) -> _Theirs:
         source = await self._remote.open()
         read: Callable[..., Awaitable[_Theirs]] = source.acls if kind is _ACLS else source.quotas
-        return replace(await read(own_origin(self._site.store.image), node_id=node_id), cluster_id=cluster_id)
+        return replace(await read(own_origin(self._context.store.image), node_id=node_id), cluster_id=cluster_id)
 
     async def _agreed(self, kind: _Kind, cluster_id: str) -> _Theirs:
         """The answer that most brokers give. The metadata also shows that these are the link's own source."""
@@ -206,7 +206,7 @@ class Rights:
     def _is_selected(self, acl: AclBinding) -> bool:
         """A topic stays mirrored when the patterns change, so it keeps its ACLs too."""
         is_topic = acl.resource_type == AclResourceType.TOPIC
-        image, link = self._site.store.image, self._remote.link.name
+        image, link = self._context.store.image, self._remote.link.name
         return self._selection.has_acl(acl) or (is_topic and has_mirror(image, link, acl.resource_name))
 
     def _audited(self, theirs: _Theirs, image: Image) -> list[Command]:
@@ -214,7 +214,7 @@ class Rights:
         if image.links.get(self._remote.link.name) != self._remote.link:
             return []  # it was paused, promoted or changed while this decision waited
         commands = self._planned(image, theirs)[0]
-        node = RequestContext(listener="", client_address="", client_host="", node_id=self._site.live.file.node_id)
+        node = RequestContext(listener="", client_address="", client_host="", node_id=self._context.live.file.node_id)
         for event, kind in (("ACLs created", AddAcl), ("ACLs deleted", RemoveAcl)):
             acls = [
                 each.acl for each in sliced(commands) if isinstance(each, AddAcl | RemoveAcl) and type(each) is kind

@@ -20,17 +20,17 @@ from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.source import SourceTopic, TopicPartitionTuple
 
 
-async def read(follower: LinkController) -> tuple[Mapping[int, Mapping[TopicPartitionTuple, int]], Reading]:
+async def read(controller: LinkController) -> tuple[Mapping[int, Mapping[TopicPartitionTuple, int]], Reading]:
     """The sizes of the source's logs by broker, and the disks here. Raises ApiError."""
-    remote = follower.remote
+    remote = controller.remote
     brokers = list((await remote.metadata([])).brokers)
     answers = await asyncio.gather(*map(remote.source.log_sizes, brokers))
-    return dict(zip(brokers, answers, strict=True)), await follower.site.disks.read()
+    return dict(zip(brokers, answers, strict=True)), await controller.context.disks.read()
 
 
 def examine(
     found: Findings,
-    site: ControllerContext,
+    context: ControllerContext,
     topics: Sequence[SourceTopic],
     theirs: Mapping[int, Mapping[TopicPartitionTuple, int]],
     ours: Reading,
@@ -42,7 +42,7 @@ def examine(
     needed, most = 0, max(free)
     for topic in sliced(topics):
         here = ours.image.topic_by_name(topic.name)
-        factor = max(site.live.file.default_replication_factor, min(topic.replication_factor, len(brokers)))
+        factor = max(context.live.file.default_replication_factor, min(topic.replication_factor, len(brokers)))
         for index in sliced_rows(range(len(topic.leaders))):
             size, replicas = theirs.get(topic.leaders[index].node_id, {}).get((topic.name, index), 0), factor
             if here is not None and (state := here.partition(index)) is not None:

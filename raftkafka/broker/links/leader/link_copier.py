@@ -7,18 +7,17 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from asyncio.tasks import sleep
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from raftkafka.broker.jobs import background
+from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.background import Tasks
 from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.links.leader.broker_copies import Pace
 from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.links.leader.fetcher import SourceFetcher
-from raftkafka.broker.links.leader.intake import Pace
 from raftkafka.broker.links.leader.log_ends import LogEnd, log_ends
 from raftkafka.broker.links.leader.standstill import NAMED_AFTER_S, TURN_MAX_S, Standstill, reason
 from raftkafka.broker.links.remote import Remote
@@ -119,11 +118,11 @@ class LinkCopier:
             if now - checked_at >= METADATA_MAX_AGE_S:
                 checked_at = now
                 await self._look_for_newer_leaders()
-            await sleep(ROUTE_INTERVAL_S)
+            await runner.pause(ROUTE_INTERVAL_S)
             next_at = min([each.retry_at for each in self._waiting], default=now + METADATA_MAX_AGE_S)
             with suppress(TimeoutError):
                 async with asyncio.timeout_at(min(next_at, checked_at + METADATA_MAX_AGE_S)):
-                    await self._work.wait()
+                    await runner.idle(self._work.wait())
 
     async def _route(self, due: list[Copy]) -> None:
         try:
@@ -175,6 +174,7 @@ class LinkCopier:
     def _new_fetcher(self, node_id: int) -> SourceFetcher:
         fetcher = self._fetchers[node_id] = SourceFetcher(
             partial(self.remote.source.stream, node_id),
+            link_name=self.remote.link.name,
             throttle=lambda: self._throttle,
             give_back=self._give_back,
             start_moved=self._start_moved,
@@ -211,7 +211,7 @@ class LinkCopier:
 
     async def _watch_forever(self) -> None:
         while True:
-            await sleep(LOOK_S)
+            await runner.pause(LOOK_S)
             self._held = await in_slices(self._name_standstills)
 
     def _name_standstills(self) -> list[Copy]:
@@ -239,7 +239,7 @@ class LinkCopier:
     async def _follow_held_forever(self) -> None:
         """A copy that waits for its replicas gets no answers. They may be waiting for the space that a deletion frees."""
         while True:
-            await sleep(HELD_LOOK_S)
+            await runner.pause(HELD_LOOK_S)
             if held := self._held:
                 with suppress(ApiError):  # the controller reports a source that is away
                     cluster = await self.remote.metadata(list(dict.fromkeys([each.place[0] for each in held])))
