@@ -20,41 +20,61 @@ async def violations(
 ) -> list[str]:
     """Messages about the newest version, of `only` if given, that conflicts with `schema`; empty if none does."""
     config = state.config(subject)
-    level, group = config["compatibilityLevel"], config.get("compatibilityGroup")
+    level = config["compatibilityLevel"]
     if level == "NONE":
         return []
-    is_transitive, earlier = level.endswith("_TRANSITIVE"), only
-    if earlier is None:
-        earlier = state.versions(subject) if group or is_transitive else state.versions(subject, last=1)
+    is_transitive = level.endswith("_TRANSITIVE")
+    # The name of a property. Only versions with the same value of it are compared.
+    group = config.get("compatibilityGroup")
+
+    if only is not None:
+        earlier = only
+    elif group or is_transitive:
+        earlier = state.versions(subject)
+    else:
+        earlier = state.versions(subject, last=1)
+
     for old in sliced(reversed(earlier)):
         if group and old.schema.properties.get(group) != schema.properties.get(group):
             continue
-        if old.schema.type == schema.type and not await spellings(state, call, old, normalize=False):
-            advice = "is invalid here or beyond a limit; delete it, or set the compatibility level to NONE"
-            return [f"{{errorType:'OLD_SCHEMA_INVALID', description:'Version {old.number} {advice}'}}"]
-        directions = []
-        if level.startswith(("BACKWARD", "FULL")):
-            directions.append((schema, old.schema, "The new schema cannot read data of the old schema"))
-        if level.startswith(("FORWARD", "FULL")):
-            directions.append((old.schema, schema, "The old schema cannot read data of the new schema"))
-        messages = [
-            f"{{errorType:'{problem.type}', description:'{summary} at {problem.path}', additionalInfo:'{problem.detail}'}}"
-            for reader, writer, summary in directions
-            for problem in sliced(await _problems(state, call, subject, reader, writer))
-        ]
-        if messages:
-            return [
-                *messages,
-                f"{{oldSchemaVersion: {old.number}}}",
-                *([f"{{oldSchema: '{old.schema.text}'}}"] if call.rights.may(AclOperation.READ, subject) else ()),
-                f"{{compatibility: '{level}'}}",
-            ]
-        if not is_transitive:
-            break
+        messages = await _conflicts(state, call, subject, schema, old=old, level=level)
+        if messages or not is_transitive:
+            return messages
     return []
 
 
-async def _problems(state: State, call: Call, subject: str, reader: Schema, writer: Schema) -> list[Problem]:
+async def _conflicts(state: State, call: Call, subject: str, schema: Schema, *, old: Version, level: str) -> list[str]:
+    """Compare `schema` with one version. The messages have the layout of Confluent's, which clients show."""
+    if old.schema.type == schema.type and not await spellings(state, call, old, normalize=False):
+        advice = "is invalid here or beyond a limit; delete it, or set the compatibility level to NONE"
+        return [f"{{errorType:'OLD_SCHEMA_INVALID', description:'Version {old.number} {advice}'}}"]
+
+    messages = []
+    if level.startswith(("BACKWARD", "FULL")):
+        problems = await _problems(state, call, subject, reader=schema, writer=old.schema)
+        messages += _described(problems, "The new schema cannot read data of the old schema")
+    if level.startswith(("FORWARD", "FULL")):
+        problems = await _problems(state, call, subject, reader=old.schema, writer=schema)
+        messages += _described(problems, "The old schema cannot read data of the new schema")
+    if not messages:
+        return []
+
+    messages.append(f"{{oldSchemaVersion: {old.number}}}")
+    if call.rights.may(AclOperation.READ, subject):
+        messages.append(f"{{oldSchema: '{old.schema.text}'}}")
+    messages.append(f"{{compatibility: '{level}'}}")
+    return messages
+
+
+def _described(problems: list[Problem], summary: str) -> list[str]:
+    return [
+        f"{{errorType:'{each.type}', description:'{summary} at {each.path}', additionalInfo:'{each.detail}'}}"
+        for each in sliced(problems)
+    ]
+
+
+async def _problems(state: State, call: Call, subject: str, *, reader: Schema, writer: Schema) -> list[Problem]:
+    """Why `reader` cannot read what was written with `writer`."""
     if reader.type != writer.type:
         return [Problem("SCHEMA_TYPE_CHANGED", "/", f"reader: {reader.type}, writer: {writer.type}")]
     found = await call.ask("problems", source(state, subject, reader), source(state, subject, writer))

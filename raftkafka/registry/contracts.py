@@ -11,12 +11,19 @@ from raftkafka.schemas.documents import RULE_PHASES, Json
 from raftkafka.schemas.errors import Code, RegistryError
 
 VERSION_PROPERTY: Final = "confluent:version"
+_MIGRATION_MODES: Final = ("UPGRADE", "DOWNGRADE", "UPDOWN")
+_RECORD_MODES: Final = ("WRITE", "READ", "WRITEREAD")
+_KINDS: Final = ("TRANSFORM", "CONDITION")
 
 
 def inherited(schema: Schema, previous: Schema | None, config: Json) -> Schema:
     """Take omitted metadata and rules from the previous version, then merge the config's defaults and overrides."""
-    metadata = previous.metadata if previous and schema.metadata is None else schema.metadata
-    rule_set = previous.rule_set if previous and schema.rule_set is None else schema.rule_set
+    metadata = schema.metadata
+    rule_set = schema.rule_set
+    if previous is not None and metadata is None:
+        metadata = previous.metadata
+    if previous is not None and rule_set is None:
+        rule_set = previous.rule_set
     return replace(
         schema,
         metadata=_merged_metadata(config.get("defaultMetadata"), metadata, config.get("overrideMetadata")),
@@ -25,6 +32,7 @@ def inherited(schema: Schema, previous: Schema | None, config: Json) -> Schema:
 
 
 def numbered(schema: Schema, number: int) -> Schema:
+    """The schema with its version number as a property."""
     return replace(schema, metadata=_merged_metadata(schema.metadata, {"properties": {VERSION_PROPERTY: str(number)}}))
 
 
@@ -34,32 +42,48 @@ def unnumbered(schema: Schema) -> Schema:
         return schema
     properties = dict(schema.properties)
     properties.pop(VERSION_PROPERTY, None)
-    return inherited(replace(schema, metadata=(schema.metadata or {}) | {"properties": properties}), None, {})
+    metadata = (schema.metadata or {}) | {"properties": properties}
+    return tidied(replace(schema, metadata=metadata))
+
+
+def tidied(schema: Schema) -> Schema:
+    """The schema with its own metadata and rules, in the layout in which they are stored."""
+    return inherited(schema, previous=None, config={})
 
 
 def matches(wanted: Schema, stored: Schema) -> bool:
     """Whether metadata and rules are equal. The version property counts only if `wanted` has it."""
-    if wanted.properties.get(VERSION_PROPERTY) not in (None, stored.properties.get(VERSION_PROPERTY)):
+    wanted_number = wanted.properties.get(VERSION_PROPERTY)
+    if wanted_number is not None and wanted_number != stored.properties.get(VERSION_PROPERTY):
         return False
-    wanted, stored = unnumbered(wanted), unnumbered(stored)
-    return (wanted.metadata, wanted.rule_set) == (stored.metadata, stored.rule_set)
+    wanted = unnumbered(wanted)
+    stored = unnumbered(stored)
+    return wanted.metadata == stored.metadata and wanted.rule_set == stored.rule_set
 
 
 def check_rules(rule_set: Json | None) -> None:
+    """Raise RegistryError unless each rule has a unique name in its phase, and a mode and kind that fit the phase."""
+    if rule_set is None:
+        return
     for phase in RULE_PHASES:
-        rules = (rule_set or {}).get(phase, [])
+        rules = rule_set.get(phase, [])
         names = {rule.get("name") for rule in rules}
         if not all(names) or len(names) < len(rules):
             raise RegistryError(Code.INVALID_RULE_SET, f"Each rule in {phase} needs a unique name")
-        modes = ("UPGRADE", "DOWNGRADE", "UPDOWN") if phase == "migrationRules" else ("WRITE", "READ", "WRITEREAD")
+        modes = _MIGRATION_MODES if phase == "migrationRules" else _RECORD_MODES
         for rule in rules:
-            for key, allowed in (("mode", modes), ("kind", ("TRANSFORM", "CONDITION"))):
-                if key in rule and rule[key] not in allowed:
-                    message = f"The {key} of rule '{rule['name']:.1000}' must be one of {', '.join(allowed)}"
-                    raise RegistryError(Code.INVALID_RULE_SET, message)
+            _check_choice(rule, "mode", modes)
+            _check_choice(rule, "kind", _KINDS)
+
+
+def _check_choice(rule: Json, key: str, allowed: tuple[str, ...]) -> None:
+    if key in rule and rule[key] not in allowed:
+        message = f"The {key} of rule '{rule['name']:.1000}' must be one of {', '.join(allowed)}"
+        raise RegistryError(Code.INVALID_RULE_SET, message)
 
 
 def _merged_metadata(*layers: Json | None) -> Json | None:
+    """A later layer overrides an earlier one. The result is sorted, so that equal metadata gives the same guid."""
     tags: Json = {}
     properties: Json = {}
     sensitive: set[str] = set()
@@ -80,10 +104,13 @@ def _merged_rules(*layers: Json | None) -> Json | None:
     merged: Json = {}
     for layer in filter(None, layers):
         for phase in RULE_PHASES:
-            if rules := layer.get(phase):
-                names = {rule.get("name") for rule in rules}
-                kept = [rule for rule in merged.get(phase, ()) if rule.get("name") not in names]
-                merged[phase] = kept + [rule | {"disabled": rule.get("disabled", False)} for rule in sliced(rules)]
+            rules = layer.get(phase)
+            if not rules:
+                continue
+            names = {rule.get("name") for rule in rules}
+            kept = [rule for rule in merged.get(phase, ()) if rule.get("name") not in names]
+            added = [rule | {"disabled": rule.get("disabled", False)} for rule in sliced(rules)]
+            merged[phase] = kept + added
         if "enableAt" in layer:
             merged["enableAt"] = layer["enableAt"]
     return merged or None

@@ -1,6 +1,6 @@
 """Decides one request on the state: its response, and the records that must be written first. Layer 4.
 
-A handler runs in slices, so it may pause at any mark. It leaves them only to await `Call.ask`.
+A handler runs in slices, so it may pause at any yield point. It leaves them only to await `Call.ask`.
 """
 
 from __future__ import annotations
@@ -32,6 +32,8 @@ Ask = Callable[..., Awaitable[Any]]
 
 @frozen
 class Decision:
+    """The outcome of a handler. The response may be sent only once the records are committed."""
+
     body: bytes | None
     """None for 204 No Content."""
     records: tuple[Record, ...] = ()
@@ -40,27 +42,32 @@ class Decision:
 
 
 async def decide(state: State, ask: Ask, request: AskRegistry, rights: SubjectRights) -> Decision:
-    """Changes nothing. Records may be applied to `state` while this waits. Raises RegistryError."""
+    """Run the request's handler, which changes nothing. Records may be applied to `state` meanwhile. Raises RegistryError."""
     for _ in range(_REPEATS_MAX):
         applied = state.applied
         try:
             return await _run(_decision(state, request, rights), ask)
         except RegistryError as error:
             # A refusal may rest on facts from before and after a change, which were never true together.
-            if state.applied == applied or error.code is Code.FORBIDDEN or isinstance(error, LimitError):
+            has_changed = state.applied != applied
+            is_final = error.code is Code.FORBIDDEN or isinstance(error, LimitError)
+            if is_final or not has_changed:
                 raise
     return await _run(_decision(state, request, rights), ask)
 
 
 async def _run(work: Coroutine[Any, Any, Decision], ask: Ask) -> Decision:
+    """Drive a handler: its own code runs in slices, and its questions to the parser are awaited between them."""
     step = partial(work.send, None)
     try:
-        while not isinstance(outcome := await in_slices(_advance, step), Decision):
+        while True:
+            outcome = await in_slices(_advance, step)
+            if isinstance(outcome, Decision):
+                return outcome
             try:
                 step = partial(work.send, await ask(*outcome))
             except RegistryError as error:
                 step = partial(work.throw, error)
-        return outcome
     finally:
         del step  # an error in it would form a cycle with this frame
         if not work.cr_running:  # type: ignore[attr-defined]
@@ -76,12 +83,14 @@ def _advance(step: Callable[[], Any]) -> Any:
 
 
 async def _decision(state: State, request: AskRegistry, rights: SubjectRights) -> Decision:
+    """Find the handler, call it, and encode its answer. Only `_run` may drive this coroutine."""
     if len(request.target) > NAME_MAX:
         raise RegistryError(Code.BAD_REQUEST, f"The path and query are longer than {NAME_MAX} characters")
     path, _, query = request.target.partition("?")
     handler, parameters = route(request.method, path)
     call = Call(path=parameters, query=QueryParams(query), content=request.body, rights=rights)
-    if isinstance(answer := handler(state, call), Coroutine):
+    answer = handler(state, call)
+    if isinstance(answer, Coroutine):
         answer = await answer
     pause()
     body = _encoded(answer)
@@ -89,11 +98,16 @@ async def _decision(state: State, request: AskRegistry, rights: SubjectRights) -
 
 
 def _encoded(answer: object) -> bytes | None:
+    """The body for what a `routes.Handler` returns. An array is encoded item by item. May pause."""
+    if answer is None or isinstance(answer, bytes):
+        return answer
     if not isinstance(answer, list | Iterator):
-        return answer if answer is None or isinstance(answer, bytes) else compact(answer).encode()
+        return compact(answer).encode()
     body = BytesIO()
     body.write(b"[")
     for index, item in enumerate(sliced(answer)):
-        body.write((b"," if index else b"") + compact(item).encode())
+        if index > 0:
+            body.write(b",")
+        body.write(compact(item).encode())
     body.write(b"]")
     return body.getvalue()

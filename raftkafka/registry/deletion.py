@@ -16,11 +16,15 @@ from raftkafka.registry.values import LATEST, Version
 from raftkafka.schemas.errors import Code, RegistryError
 
 _NAMED_MAX: Final = 100
+"""A refusal names at most this many of the schemas that refer to a version."""
 
 
 def delete_subject(state: State, call: Call) -> list[int]:
-    subject, permanent = call.subject(state, AclOperation.DELETE), call.flag("permanent")
-    stored, active = state.existing(subject, deleted=True), state.versions(subject)
+    """Delete all versions of a subject, and return their numbers."""
+    subject = call.subject(state, AclOperation.DELETE)
+    permanent = call.flag("permanent")
+    stored = state.existing(subject, deleted=True)
+    active = state.versions(subject)
     state.check_writable(subject)
     if state.associated(subject):
         raise RegistryError(Code.SUBJECT_ASSOCIATED, f"Subject '{subject}' has an association; delete that first")
@@ -33,18 +37,20 @@ def delete_subject(state: State, call: Call) -> list[int]:
         raise RegistryError(
             Code.SUBJECT_SOFT_DELETED, f"Subject '{subject}' was soft deleted; use permanent=true to remove it"
         )
-    versions = stored if permanent else active
+
     if permanent:
-        purge(state, call, versions)
-    else:
-        check_unreferenced(state, versions, permanent=False)
-        # Compaction keeps only the newest such record, so it must also cover the versions of earlier ones.
-        call.records.append(records.of_subject("DELETE_SUBJECT", subject, {"version": stored[-1].number}))
-    return [each.number for each in versions]
+        purge(state, call, stored)
+        return [each.number for each in stored]
+    check_unreferenced(state, active, permanent=False)
+    # Compaction keeps only the newest such record, so it must also cover the versions of earlier ones.
+    call.records.append(records.of_subject("DELETE_SUBJECT", subject, {"version": stored[-1].number}))
+    return [each.number for each in active]
 
 
 def delete_version(state: State, call: Call) -> int:
-    subject, permanent = call.subject(state, AclOperation.DELETE), call.flag("permanent")
+    """Delete one version, and return its number. For a soft delete, "latest" is the newest active version."""
+    subject = call.subject(state, AclOperation.DELETE)
+    permanent = call.flag("permanent")
     version = state.version(subject, call.version, deleted=permanent or call.version != LATEST)
     state.check_writable(subject)
     name = f"Subject '{subject}' Version {version.number}"
@@ -54,7 +60,8 @@ def delete_version(state: State, call: Call) -> int:
         )
     if version.deleted and not permanent:
         raise RegistryError(Code.VERSION_SOFT_DELETED, f"{name} was soft deleted; use permanent=true to remove it")
-    if state.associated(subject) and state.versions(subject, last=2) == [version]:
+    is_only_version = state.versions(subject, last=2) == [version]
+    if is_only_version and state.associated(subject):
         raise RegistryError(Code.NO_ACTIVE_VERSION, f"Subject '{subject}' has an association and must keep a version")
     if permanent:
         purge(state, call, [version])
@@ -65,23 +72,27 @@ def delete_version(state: State, call: Call) -> int:
 
 
 def delete_context(state: State, call: Call) -> None:
+    """Delete a context that has no versions. The default context always stays."""
     name = call.context.strip(":")
     call.require(call.scope, AclOperation.DELETE)
     state.check_writable(call.scope)
     if not call.scope or state.starting_with(call.context):
         raise RegistryError(Code.CONTEXT_NOT_EMPTY, f"The context '{name}' is not empty")
     if name in state.contexts:
-        call.records.append(records.of_context(name)._replace(value=None))
+        call.records.append(records.of_context(name).tombstone())
 
 
 def check_unreferenced(state: State, versions: list[Version], *, permanent: bool) -> None:
-    """A soft-deleted schema is still served by id, so its references block a permanent delete."""
-    places = {(each.subject, each.number) for each in sliced(versions)}
+    """Refuse to delete versions to which any other version refers.
+
+    A soft-deleted schema is still served by id, so its references block a permanent delete.
+    """
+    leaving = {(each.subject, each.number) for each in sliced(versions)}
     for version in sliced(versions):
-        others = (
-            each for each in state.referrers(version, deleted=permanent) if (each.subject, each.number) not in places
-        )
-        if ids := sorted({each.id for each in islice(others, _NAMED_MAX)}):
+        referrers = state.referrers(version, deleted=permanent)
+        staying = (each for each in referrers if (each.subject, each.number) not in leaving)
+        ids = sorted({each.id for each in islice(staying, _NAMED_MAX)})
+        if ids:
             message = (
                 f"One or more references exist to version {version.number} of subject '{version.subject}': ids {ids}"
             )
@@ -92,9 +103,12 @@ def purge(state: State, call: Call, versions: list[Version]) -> None:
     """Delete permanently. A subject loses its config and mode with its last version."""
     check_unreferenced(state, versions, permanent=True)
     call.records += records.removal(versions, state.last_ids)
-    for subject, count in sliced(Counter(each.subject for each in sliced(versions)).items()):
-        if len(state.versions(subject, deleted=True, last=count + 1)) <= count:
-            tables = (("CONFIG", state.configs), ("MODE", state.modes))
-            call.records += [
-                records.of_subject(keytype, subject, None) for keytype, table in tables if subject in table
-            ]
+    counts = Counter(each.subject for each in sliced(versions))
+    for subject, count in sliced(counts.items()):
+        has_other_versions = len(state.versions(subject, deleted=True, last=count + 1)) > count
+        if has_other_versions:
+            continue
+        if subject in state.configs:
+            call.records.append(records.of_subject("CONFIG", subject, None))
+        if subject in state.modes:
+            call.records.append(records.of_subject("MODE", subject, None))

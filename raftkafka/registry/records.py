@@ -16,11 +16,18 @@ from raftkafka.schemas.documents import CONFIG, SCHEMA, Json, checked, decoded
 
 
 class Record(NamedTuple):
+    """A record of `_schemas`, parsed. The key's `keytype` says what it describes."""
+
     key: Json
     value: Json | None
+    """None in a tombstone."""
+
+    def tombstone(self) -> Record:
+        """The record that deletes this one."""
+        return Record(key=self.key, value=None)
 
 
-NOOP: Final = Record({"keytype": "NOOP", "magic": 0}, None)
+NOOP: Final = Record(key={"keytype": "NOOP", "magic": 0}, value=None)
 ASSOCIATION_KEY: Final = ("resourceName", "resourceNamespace", "resourceType", "associationType", "subject")
 _ASSOCIATION: Final[Json] = {f"{name}!": str for name in ASSOCIATION_KEY}
 _SHAPES: Final[dict[str, tuple[Json, Json]]] = {
@@ -36,24 +43,32 @@ _SHAPES: Final[dict[str, tuple[Json, Json]]] = {
     "CONTEXT": ({"context!": str}, {}),
     "ASSOC": (_ASSOCIATION, _ASSOCIATION | {"resourceId!": str, "lifecycle!": str, "guid": str, "frozen": bool}),
 }
+"""The shapes of the key and the value, by key type. `schemas.documents` explains the notation."""
 
 
 def decode(key: bytes | None, value: bytes | None) -> Record:
     """A record of an unknown type becomes NOOP. Raises ValueError if the record is malformed."""
     fields = decoded(key or b"")
-    head = checked(fields, {"keytype!": str}, "key")
-    if head["keytype"] not in _SHAPES or (head["keytype"] == "NOOP" and "lastIdOf" not in fields):
+    typed = checked(fields, {"keytype!": str}, "key")
+    keytype = typed["keytype"]
+    if keytype not in _SHAPES:
         return NOOP
-    key_shape, value_shape = _SHAPES[head["keytype"]]
+    if keytype == "NOOP" and "lastIdOf" not in fields:
+        return NOOP
+    key_shape, value_shape = _SHAPES[keytype]
     body = None if value is None else checked(decoded(value), value_shape, "value")
-    return Record(head | checked(fields, key_shape, "key"), body)
+    return Record(key=typed | checked(fields, key_shape, "key"), value=body)
 
 
 def version_in(key: Json, value: Json) -> Version:
+    """The version that a record of type SCHEMA describes. Raises ValueError."""
     if key["version"] < 1:
         raise ValueError("key.version must be positive")
     schema = Schema.from_json(value)
-    guid = str(uuid.UUID(bytes=base64.b64decode(value["md5"]))) if "md5" in value else value.get("guid")
+    # A guid that another registry has stored wins over the computed one, because clients know it.
+    guid = value.get("guid")
+    if "md5" in value:
+        guid = str(uuid.UUID(bytes=base64.b64decode(value["md5"])))
     return Version(
         subject=key["subject"],
         number=key["version"],
@@ -66,13 +81,14 @@ def version_in(key: Json, value: Json) -> Version:
 
 
 def of_version(version: Version) -> Record:
+    """The record of a version. It omits the default type, and a guid that a reader can compute."""
     value = version.to_json() | {"deleted": version.deleted}
     guid = value.pop("guid")
     if guid != version.schema.guid:
         value["guid"] = guid
     if version.schema.type == "AVRO":
         del value["schemaType"]
-    return Record(_key(version, magic=1), value)
+    return Record(key=_key(version, magic=1), value=value)
 
 
 def removal(versions: Sequence[Version], last_ids: Mapping[str, int]) -> list[Record]:
@@ -81,9 +97,11 @@ def removal(versions: Sequence[Version], last_ids: Mapping[str, int]) -> list[Re
     That id has a key of type NOOP, which other registries skip.
     """
     contexts = sorted({context_of(each.subject) for each in sliced(versions)})
-    records = [Record(NOOP.key | {"lastIdOf": each}, {"id": last_ids[each]}) for each in sliced(contexts)]
+    records = [Record(key=NOOP.key | {"lastIdOf": each}, value={"id": last_ids[each]}) for each in sliced(contexts)]
     for version in sliced(versions):
-        records += [Record(_key(version, magic=magic), None) for magic in ((0, 1) if version.has_old_key else (1,))]
+        if version.has_old_key:
+            records.append(Record(key=_key(version, magic=0), value=None))
+        records.append(Record(key=_key(version, magic=1), value=None))
     return records
 
 
@@ -92,17 +110,18 @@ def _key(version: Version, *, magic: int) -> Json:
 
 
 def of_subject(keytype: str, subject: str, value: Json | None) -> Record:
-    """The empty subject stands for the whole registry."""
+    """A subject's config, mode or soft delete. The empty subject stands for the whole registry."""
     if subject and value is not None:
         value = {"subject": subject} | value
-    return Record({"keytype": keytype, "subject": subject or None, "magic": 0}, value)
+    return Record(key={"keytype": keytype, "subject": subject or None, "magic": 0}, value=value)
 
 
 def of_context(name: str) -> Record:
     value = {"tenant": "default", "context": name}
-    return Record({"keytype": "CONTEXT", **value, "magic": 0}, value)
+    return Record(key={"keytype": "CONTEXT", **value, "magic": 0}, value=value)
 
 
 def of_association(association: Json) -> Record:
-    key = {"keytype": "ASSOC", "tenant": "default", **{name: association[name] for name in ASSOCIATION_KEY}, "magic": 0}
-    return Record(key, {"tenant": "default"} | association)
+    identity = {name: association[name] for name in ASSOCIATION_KEY}
+    key = {"keytype": "ASSOC", "tenant": "default", **identity, "magic": 0}
+    return Record(key=key, value={"tenant": "default"} | association)

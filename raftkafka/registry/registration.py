@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 from itertools import chain
+from typing import Final
 
 from raftkafka.model.rights import AclOperation
 from raftkafka.model.slices import sliced
@@ -20,23 +21,33 @@ from raftkafka.registry.values import LATEST, NUMBERS_END, Schema, Version, cont
 from raftkafka.schemas.documents import SCHEMA, Json
 from raftkafka.schemas.errors import Code, InvalidSchemaError, RegistryError
 
+_RESERVED_NAMES: Final = ("", "__GLOBAL", "__EMPTY")
+_CONTROL_CHARACTER: Final = re.compile(r"[\x00-\x1f\x7f-\x9f]")
+
 
 async def register(state: State, call: Call) -> Json:
-    subject, request = call.subject(state, AclOperation.WRITE), call.body(SCHEMA)
+    """Answer with the subject's version that has the schema, which is added if there is none."""
+    subject = call.subject(state, AclOperation.WRITE)
+    request = call.body(SCHEMA)
     version = await add(state, call, subject, request, normalize=call.flag("normalize"))
     call.is_lasting = _is_explicit(request)
     return await formatted(state, call, version)
 
 
 async def lookup(state: State, call: Call) -> Json:
-    subject, request = call.subject(state, AclOperation.READ, AclOperation.WRITE), call.body(SCHEMA)
-    schema, deleted = requested_schema(call, subject, request), call.flag("deleted")
-    state.existing(subject, deleted=deleted, last=1)
+    """Answer with the subject's version that has the schema, as it was sent or as `register` would complete it."""
+    subject = call.subject(state, AclOperation.READ, AclOperation.WRITE)
+    request = call.body(SCHEMA)
+    schema = requested_schema(call, subject, request)
+    includes_deleted = call.flag("deleted")
+    state.existing(subject, deleted=includes_deleted, last=1)  # An unknown subject has an error code of its own.
     normalize = call.flag("normalize") or state.config(subject).get("normalize", False)
-    variants = schema, _completed(state, subject, schema)
-    found = await search(
-        state, call, subject, *variants, normalize=normalize, counts=lambda it: deleted or not it.deleted
-    )
+
+    def counts(version: Version) -> bool:
+        return includes_deleted or not version.deleted
+
+    completed = _completed(state, subject, schema)
+    found = await search(state, call, subject, schema, completed, normalize=normalize, counts=counts)
     if not isinstance(found, Version):
         raise RegistryError(Code.SCHEMA_NOT_FOUND, "Schema not found")
     call.is_lasting = _is_explicit(request)
@@ -44,26 +55,40 @@ async def lookup(state: State, call: Call) -> Json:
 
 
 async def check(state: State, call: Call) -> Json:
+    """Tell whether the schema is compatible with the version in the path, or else with those that the level names."""
     subject = call.subject(state, AclOperation.READ, AclOperation.WRITE)
-    schema, only = requested_schema(call, subject, call.body(SCHEMA)), None
-    if "version" in call.path:
-        found = state.get(subject, call.version)
-        if found is None and call.version != LATEST:
-            raise RegistryError(Code.VERSION_NOT_FOUND, f"Version {call.version} not found.")
-        only = [found] if found else []
+    schema = requested_schema(call, subject, call.body(SCHEMA))
+    only = _named_versions(state, call, subject)
+    is_verbose = call.flag("verbose")
     try:
         schema = await canonical(state, call, subject, schema, normalize=call.flag("normalize"))
         await check_new(state, call, subject, schema)
         messages = await violations(state, call, subject, _completed(state, subject, schema), only)
     except InvalidSchemaError as error:
-        if not call.flag("verbose"):
+        if not is_verbose:
             raise
         messages = [str(error)]
-    return {"is_compatible": not messages, **({"messages": messages} if call.flag("verbose") else {})}
+
+    answer: Json = {"is_compatible": not messages}
+    if is_verbose:
+        answer["messages"] = messages
+    return answer
+
+
+def _named_versions(state: State, call: Call, subject: str) -> list[Version] | None:
+    """The version in the path. None if the path has none, and empty for the latest version of an empty subject."""
+    if "version" not in call.path:
+        return None
+    found = state.get(subject, call.version)
+    if found is not None:
+        return [found]
+    if call.version != LATEST:
+        raise RegistryError(Code.VERSION_NOT_FOUND, f"Version {call.version} not found.")
+    return []
 
 
 def requested_schema(call: Call, subject: str, request: Json) -> Schema:
-    """The caller needs the right to read each subject that it refers to."""
+    """The schema in a request. The caller must be allowed to read each subject that the schema refers to."""
     schema = Schema.from_json(request)
     for reference in sliced(schema.references):
         call.require(qualified(reference.subject, context_of(subject)), AclOperation.READ)
@@ -73,51 +98,85 @@ def requested_schema(call: Call, subject: str, request: Json) -> Schema:
 async def add(state: State, call: Call, subject: str, request: Json, *, normalize: bool) -> Version:
     """The version of `subject` that has the requested schema; it is proposed if there is none."""
     sent = requested_schema(call, subject, request)
-    if subject.removeprefix(context_of(subject)) in ("", "__GLOBAL", "__EMPTY") or re.search(
-        r"[\x00-\x1f\x7f-\x9f]", subject
-    ):
-        raise RegistryError(Code.INVALID_SUBJECT, f"{subject!r} is not a valid subject")
+    _check_name(subject)
     normalize = normalize or state.config(subject).get("normalize", False)
-    wanted_id, wanted_number = request.get("id", -1), request.get("version", 0)
-    importing = state.mode(subject) == "IMPORT"
+    wanted_id = request.get("id", -1)  # A negative id leaves the choice to the registry.
+    wanted_number = request.get("version", 0)  # So does version 0.
+    is_importing = state.mode(subject) == "IMPORT"
     latest = state.get(subject, LATEST)
     contracts.check_rules(sent.rule_set)
     if not sent.text.strip() and latest:
         # A request without a schema changes only the metadata or rules of the latest version, and is answered with it.
         call.require(subject, AclOperation.READ)
         sent = replace(latest.schema, metadata=sent.metadata, rule_set=sent.rule_set)
-    schema = contracts.inherited(sent, None, {}) if importing else _completed(state, subject, sent)
-    only = latest.number if latest and wanted_number == LATEST else wanted_number
+    # An imported schema inherits nothing, because it must stay what it was in the other registry.
+    schema = contracts.tidied(sent) if is_importing else _completed(state, subject, sent)
+
+    # Look for a version that has the schema already.
+    only_number = wanted_number
+    if latest and wanted_number == LATEST:
+        only_number = latest.number
 
     def counts(version: Version) -> bool:
-        return not version.deleted and only in (0, version.number) and (wanted_id < 0 or wanted_id == version.id)
+        has_number = only_number in (0, version.number)
+        has_id = wanted_id < 0 or wanted_id == version.id
+        return has_number and has_id and not version.deleted
 
-    if isinstance(
-        found := await search(state, call, subject, schema, sent, normalize=normalize, counts=counts), Version
-    ):
+    found = await search(state, call, subject, schema, sent, normalize=normalize, counts=counts)
+    if isinstance(found, Version):
         return found
     schema = found
+
+    # Propose a new one.
     _check_permitted(state, subject, with_id=wanted_id >= 0)
-    number = 1 + max((each.number for each in state.versions(subject, deleted=True, last=1)), default=0)
-    if importing:
-        return _propose(state, call, subject, schema, number=max(wanted_number, 0) or number, schema_id=wanted_id)
+    number = _next_number(state, subject)
+    if is_importing:
+        if wanted_number > 0:
+            number = wanted_number
+        return _propose(state, call, subject, schema, number=number, schema_id=wanted_id)
     if wanted_number > 0 and wanted_number != number:
         raise InvalidSchemaError(f"the next version is {number}, not {wanted_number}")
     if wanted_number or contracts.VERSION_PROPERTY in schema.properties:
         schema = contracts.numbered(schema, number)
+    await _check_successor(state, call, subject, schema)
+    schema_id = _id_for(state, call, context_of(subject), schema)
+    return _propose(state, call, subject, schema, number=number, schema_id=schema_id)
+
+
+def _check_name(subject: str) -> None:
+    name = subject.removeprefix(context_of(subject))
+    if name in _RESERVED_NAMES or _CONTROL_CHARACTER.search(subject):
+        raise RegistryError(Code.INVALID_SUBJECT, f"{subject!r} is not a valid subject")
+
+
+def _next_number(state: State, subject: str) -> int:
+    """A soft-deleted version keeps its number."""
+    newest = state.get(subject, LATEST, deleted=True)
+    if newest is None:
+        return 1
+    return newest.number + 1
+
+
+async def _check_successor(state: State, call: Call, subject: str, schema: Schema) -> None:
+    """Raise unless the schema is valid, refers only to active versions, and is compatible with the earlier versions."""
     await check_new(state, call, subject, schema)
     for reference in sliced(schema.references):
         target(state, subject, reference, deleted=False)
-    if messages := await violations(state, call, subject, schema):
-        raise RegistryError(
-            Code.INCOMPATIBLE_SCHEMA,
-            f'Schema being registered is incompatible with an earlier schema for subject "{subject}", details: [{", ".join(messages)}]',
-        )
-    context = context_of(subject)
+    messages = await violations(state, call, subject, schema)
+    if messages:
+        summary = f'Schema being registered is incompatible with an earlier schema for subject "{subject}"'
+        raise RegistryError(Code.INCOMPATIBLE_SCHEMA, f"{summary}, details: [{', '.join(messages)}]")
+
+
+def _id_for(state: State, call: Call, context: str, schema: Schema) -> int:
+    """The id of an equal schema in the context, or else an unused one. The request's own new versions count too."""
     added = [each for each in call.added if context_of(each.subject) == context]
-    known = (each.id for each in chain(added, state.indexed("content", context, schema.guid)) if each.schema == schema)
-    unused = 1 + max([state.last_ids.get(context, 0), *(each.id for each in added)])
-    return _propose(state, call, subject, schema, number=number, schema_id=next(known, unused))
+    stored = state.indexed("content", context, schema.guid)
+    used_ids = [state.last_ids.get(context, 0), *(each.id for each in added)]
+    for each in chain(added, stored):
+        if each.schema == schema:
+            return each.id
+    return max(used_ids) + 1
 
 
 def _is_explicit(request: Json) -> bool:
@@ -127,45 +186,63 @@ def _is_explicit(request: Json) -> bool:
 
 
 def _completed(state: State, subject: str, schema: Schema) -> Schema:
+    """The schema with the metadata and rules that it inherits from the latest version and from the config."""
     latest = state.get(subject, LATEST)
     return contracts.inherited(schema, latest.schema if latest else None, state.config(subject))
 
 
 def _check_permitted(state: State, subject: str, *, with_id: bool) -> None:
+    """Raise unless the subject takes new versions. A request names an id if and only if the mode is IMPORT."""
     state.check_writable(subject)
-    if with_id != (state.mode(subject) == "IMPORT"):
-        raise RegistryError(
-            Code.NOT_PERMITTED, f"Subject {subject} is not in {'import' if with_id else 'read-write'} mode"
-        )
+    is_importing = state.mode(subject) == "IMPORT"
+    if with_id and not is_importing:
+        raise RegistryError(Code.NOT_PERMITTED, f"Subject {subject} is not in import mode")
+    if is_importing and not with_id:
+        raise RegistryError(Code.NOT_PERMITTED, f"Subject {subject} is not in read-write mode")
     if any(each.get("frozen") for each in state.associated(subject)):
         raise RegistryError(Code.ASSOCIATION_FROZEN, f"Subject '{subject}' has a frozen association")
 
 
 def _propose(state: State, call: Call, subject: str, schema: Schema, *, number: int, schema_id: int) -> Version:
+    """Add the records of a new version to the call, with those that remove the soft-deleted versions in its way."""
     context = context_of(subject)
     if max(number, schema_id) >= NUMBERS_END:
         raise RegistryError(Code.NOT_PERMITTED, "Ids and versions end at 2^31-1")
     if state.get(subject, number):
         raise RegistryError(Code.NOT_PERMITTED, f"Subject {subject} already has version {number}")
     if state.mode(subject) == "IMPORT":
-        added = (each for each in call.added if (context_of(each.subject), each.id) == (context, schema_id))
-        holder = next(chain(added, state.indexed("id", context, str(schema_id))), None)
-        if holder is None:
-            # All subjects share the ids. This one may be cached for a deleted schema, or be the last of all.
-            call.require(context, AclOperation.ALTER_CONFIGS)
-        elif holder.schema != schema:
-            raise RegistryError(Code.NOT_PERMITTED, f"Id {schema_id} belongs to a different schema")
-    if (hidden := state.get(subject, number, deleted=True)) and hidden.id != schema_id:
+        _check_imported_id(state, call, context, schema, schema_id)
+
+    soft_deleted = state.get(subject, number, deleted=True)
+    if soft_deleted and soft_deleted.id != schema_id:
         call.require(subject, AclOperation.DELETE)
-        check_unreferenced(state, [hidden], permanent=True)
-        call.records += records.removal([hidden], state.last_ids)
-    if context and context.strip(":") not in state.contexts:
-        call.records.append(records.of_context(context.strip(":")))
+        check_unreferenced(state, [soft_deleted], permanent=True)
+        call.records += records.removal([soft_deleted], state.last_ids)
+    context_name = context.strip(":")
+    if context and context_name not in state.contexts:
+        call.records.append(records.of_context(context_name))
+
     version = Version(subject=subject, number=number, id=schema_id, guid=schema.guid, schema=schema)
     call.added.append(version)
     call.records.append(records.of_version(version))
-    # It replaces the soft-deleted versions of the same schema. They go last, so that a reader never misses the id.
-    same = (each for each in state.indexed("id", context, str(schema_id), subject=subject) if each.number != number)
-    replaced = [each for each in same if each.deleted and not any(state.referrers(each, deleted=True))]
-    call.records += records.removal(replaced, state.last_ids)
+    # The replaced versions go last, so that a reader never misses the id.
+    call.records += records.removal(_replaced_by(state, version), state.last_ids)
     return version
+
+
+def _check_imported_id(state: State, call: Call, context: str, schema: Schema, schema_id: int) -> None:
+    """Raise unless the id belongs to this schema already, or is free and the caller may choose it."""
+    added = (each for each in call.added if context_of(each.subject) == context and each.id == schema_id)
+    holder = next(chain(added, state.indexed("id", context, str(schema_id))), None)
+    if holder is None:
+        # All subjects share the ids. This one may be cached for a deleted schema, or be the last of all.
+        call.require(context, AclOperation.ALTER_CONFIGS)
+    elif holder.schema != schema:
+        raise RegistryError(Code.NOT_PERMITTED, f"Id {schema_id} belongs to a different schema")
+
+
+def _replaced_by(state: State, version: Version) -> list[Version]:
+    """The subject's soft-deleted versions of the same schema, except those to which a schema refers."""
+    same = state.indexed("id", context_of(version.subject), str(version.id), subject=version.subject)
+    soft_deleted = (each for each in same if each.deleted and each.number != version.number)
+    return [each for each in soft_deleted if not any(state.referrers(each, deleted=True))]

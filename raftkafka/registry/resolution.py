@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
+from typing import NamedTuple
 
 from raftkafka.model.rights import AclOperation
 from raftkafka.model.slices import pause, sliced
@@ -15,34 +17,58 @@ from raftkafka.schemas.limits import IMPORTS_MAX
 from raftkafka.schemas.parser import Source
 
 
+class _Visit(NamedTuple):
+    """A schema whose references `source` is following."""
+
+    subject: str
+    name: str
+    """The name under which the previous schema refers to this one."""
+    text: str
+    references: Iterator[Reference]
+    """Those that have not been followed yet."""
+
+
 def source(state: State, subject: str, schema: Schema, *, shown_to: Call | None = None) -> Source:
-    """Each name is followed once, so circles end. `shown_to` needs the right to read all that is referred to."""
+    """The schema with the texts of all that it refers to, each after its own references. May pause.
+
+    Each name is followed once, so circles end. `shown_to` must be allowed to read every subject on the way.
+    """
     imports: list[tuple[str, str]] = []
     seen: set[str] = set()
-    path = [(subject, iter(schema.references), ("", ""))]
+    path = [_Visit(subject=subject, name="", text=schema.text, references=iter(schema.references))]
     while path:
         pause()
-        owner, references, _ = path[-1]
-        if (reference := next(references, None)) is None:
-            imports.append(path.pop()[2])
-        elif reference.name not in seen:
-            seen.add(reference.name)
-            if shown_to is not None:
-                shown_to.require(qualified(reference.subject, context_of(owner)), AclOperation.READ)
-            found = target(state, owner, reference, deleted=True)
-            if len(seen) > IMPORTS_MAX:
-                raise LimitError(f"it has more than {IMPORTS_MAX} direct and indirect references")
-            path.append((found.subject, iter(found.schema.references), (reference.name, found.schema.text)))
-    return Source(schema.type, schema.text, tuple(imports[:-1]))
+        visit = path[-1]
+        reference = next(visit.references, None)
+        if reference is None:
+            path.pop()
+            if path:  # The schema itself is no import.
+                imports.append((visit.name, visit.text))
+            continue
+        if reference.name in seen:
+            continue
+
+        seen.add(reference.name)
+        if shown_to is not None:
+            shown_to.require(qualified(reference.subject, context_of(visit.subject)), AclOperation.READ)
+        found = target(state, visit.subject, reference, deleted=True)
+        if len(seen) > IMPORTS_MAX:
+            raise LimitError(f"it has more than {IMPORTS_MAX} direct and indirect references")
+        references = iter(found.schema.references)
+        path.append(_Visit(subject=found.subject, name=reference.name, text=found.schema.text, references=references))
+    return Source(type=schema.type, text=schema.text, imports=tuple(imports))
 
 
 def pinned(state: State, subject: str, schema: Schema) -> Schema:
-    """The schema with a version number in every reference."""
-    references = tuple(
-        replace(each, version=target(state, subject, each, deleted=False).number) if each.version == LATEST else each
-        for each in sliced(schema.references)
-    )
-    return replace(schema, references=references)
+    """The schema with a version number in every reference, also in one to the latest version."""
+    references = []
+    for each in sliced(schema.references):
+        if each.version == LATEST:
+            latest = target(state, subject, each, deleted=False)
+            references.append(replace(each, version=latest.number))
+        else:
+            references.append(each)
+    return replace(schema, references=tuple(references))
 
 
 async def canonical(state: State, call: Call, subject: str, schema: Schema, *, normalize: bool) -> Schema:
@@ -50,7 +76,8 @@ async def canonical(state: State, call: Call, subject: str, schema: Schema, *, n
     schema = pinned(state, subject, schema)
     if normalize:
         schema = replace(schema, references=tuple(sorted(set(schema.references))))
-    return replace(schema, text=await call.ask("text", source(state, subject, schema), normalize))
+    text = await call.ask("text", source(state, subject, schema), normalize)
+    return replace(schema, text=text)
 
 
 async def spellings(state: State, call: Call, version: Version, *, normalize: bool) -> tuple[int, ...]:
@@ -58,21 +85,25 @@ async def spellings(state: State, call: Call, version: Version, *, normalize: bo
 
     Another registry may have written its text, in a different layout or dialect, or beyond this one's limits.
     """
-    if normalize not in version.spellings:
-        try:
-            whole = source(state, version.subject, version.schema)
-        except InvalidSchemaError as error:
-            # A missing reference is not remembered, because an import may still bring it.
-            return version.spellings.setdefault(normalize, ()) if isinstance(error, LimitError) else ()
-        found = []
-        with suppress(InvalidSchemaError):
-            stored = await canonical(state, call, version.subject, version.schema, normalize=normalize)
-            found.append(stored.spelling)
+    if normalize in version.spellings:
+        return version.spellings[normalize]
+    try:
+        whole = source(state, version.subject, version.schema)
+    except LimitError:
+        return version.spellings.setdefault(normalize, ())
+    except InvalidSchemaError:
+        return ()  # A missing reference is not remembered, because an import may still bring it.
+
+    found = []
+    with suppress(InvalidSchemaError):
+        stored = await canonical(state, call, version.subject, version.schema, normalize=normalize)
+        found.append(stored.spelling)
+        if whole.imports:
             # Generated Avro classes carry their schema with the referenced types inlined.
-            whole = whole._replace(text=stored.text)
-            if whole.imports and (text := await call.ask("formatted", whole, "resolved")):
-                found.append(replace(stored, text=text, references=()).spelling)
-        version.spellings[normalize] = tuple(found)
+            inlined = await call.ask("formatted", whole._replace(text=stored.text), "resolved")
+            if inlined:
+                found.append(replace(stored, text=inlined, references=()).spelling)
+    version.spellings[normalize] = tuple(found)
     return version.spellings[normalize]
 
 
@@ -84,8 +115,10 @@ async def check_new(state: State, call: Call, subject: str, schema: Schema) -> N
 
 
 def target(state: State, owner: str, reference: Reference, *, deleted: bool) -> Version:
-    if found := state.get(qualified(reference.subject, context_of(owner)), reference.version, deleted=deleted):
-        return found
-    raise InvalidSchemaError(
-        f"reference '{reference.name:.1000}' needs version {reference.version} of subject '{reference.subject}', which does not exist"
-    )
+    """The version that a schema of the subject `owner` refers to. Raises InvalidSchemaError."""
+    subject = qualified(reference.subject, context_of(owner))
+    found = state.get(subject, reference.version, deleted=deleted)
+    if found is None:
+        needed = f"version {reference.version} of subject '{reference.subject}'"
+        raise InvalidSchemaError(f"reference '{reference.name:.1000}' needs {needed}, which does not exist")
+    return found

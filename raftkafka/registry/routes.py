@@ -57,14 +57,29 @@ _ROUTES: Final[dict[str, dict[str, Handler]]] = {
 def route(method: str, raw_path: str) -> tuple[Handler, dict[str, str]]:
     """The handler of a request, and the parameters in its path."""
     segments = [unquote(each) for each in raw_path.strip("/").split("/")]
-    prefix = ["contexts", ":context"] if segments[0] == "contexts" and len(segments) > 2 else []
+    # Every route also exists below /contexts/NAME.
+    is_in_context = segments[0] == "contexts" and len(segments) > 2
+    prefix = ["contexts", ":context"] if is_in_context else []
     for template, handlers in _ROUTES.items():
-        names = prefix + template.split("/")
-        if len(names) != len(segments):
+        parameters = _parameters(prefix + template.split("/"), segments)
+        if parameters is None:
             continue
-        pairs = list(zip(names, segments, strict=True))
-        if all(segment if name.startswith(":") else segment == name for name, segment in pairs):
-            if method not in handlers:
-                raise RegistryError(Code.METHOD_NOT_ALLOWED, "HTTP 405 Method Not Allowed")
-            return handlers[method], {name[1:]: segment for name, segment in pairs if name.startswith(":")}
+        if method not in handlers:
+            raise RegistryError(Code.METHOD_NOT_ALLOWED, "HTTP 405 Method Not Allowed")
+        return handlers[method], parameters
     raise RegistryError(Code.NOT_FOUND, "HTTP 404 Not Found")
+
+
+def _parameters(template: list[str], segments: list[str]) -> dict[str, str] | None:
+    """None if the path does not fit the template. A name with a colon stands for any segment that is not empty."""
+    if len(template) != len(segments):
+        return None
+    parameters = {}
+    for name, segment in zip(template, segments, strict=True):
+        if name.startswith(":"):
+            if not segment:
+                return None
+            parameters[name.removeprefix(":")] = segment
+        elif segment != name:
+            return None
+    return parameters

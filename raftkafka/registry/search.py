@@ -20,26 +20,51 @@ RESPELLED_MAX: Final = 500
 async def search(
     state: State, call: Call, subject: str, *variants: Schema, normalize: bool, counts: Callable[[Version], bool]
 ) -> Version | Schema:
-    """The newest match that `counts`, or else the first variant as it is stored. Variants differ in metadata and rules."""
+    """The newest version that `counts` and matches a variant, or else the first variant as it would be stored.
+
+    The variants differ only in metadata and rules, and an earlier one is preferred. The cheapest search comes first.
+    """
 
     def indexed(sent: Schema) -> Version | None:
+        """The version that is stored with exactly this text and these references."""
         for variant in variants:
             guid = unnumbered(replace(variant, text=sent.text, references=sent.references)).guid
-            for each in sliced(reversed(list(state.indexed("alike", subject, guid)))):
+            candidates = list(state.indexed("alike", subject, guid))
+            for each in sliced(reversed(candidates)):
                 if counts(each) and each.schema.spelling == sent.spelling and matches(variant, each.schema):
                     return each
         return None
 
-    if not normalize and (found := indexed(pinned(state, subject, variants[0]))):
-        return found
+    # A text that is sent as it is stored needs no parser.
+    if not normalize:
+        found = indexed(pinned(state, subject, variants[0]))
+        if found is not None:
+            return found
+
     sent = await canonical(state, call, subject, variants[0], normalize=normalize)
-    if found := indexed(sent):
+    found = indexed(sent)
+    if found is not None:
         return found
-    alike, spelling = [], sent.spelling
-    for each in sliced_sparsely(state.versions(subject, deleted=True, last=RESPELLED_MAX)[::-1]):
+
+    respelled = await _respelled(state, call, subject, sent, normalize=normalize, counts=counts)
+    for variant in variants:
+        for each in sliced(respelled):
+            if matches(variant, each.schema):
+                return each
+    return sent
+
+
+async def _respelled(
+    state: State, call: Call, subject: str, sent: Schema, *, normalize: bool, counts: Callable[[Version], bool]
+) -> list[Version]:
+    """The versions whose canonical form is `sent`, however they are stored. The newest comes first."""
+    spelling = sent.spelling
+    found = []
+    newest_first = state.versions(subject, deleted=True, last=RESPELLED_MAX)[::-1]
+    for each in sliced_sparsely(newest_first):
         known = each.spellings.get(normalize)
         if known is None and each.schema.type == sent.type and counts(each):
             known = await spellings(state, call, each, normalize=normalize)
         if known and spelling in known and counts(each):
-            alike.append(each)
-    return next((each for wanted in variants for each in sliced(alike) if matches(wanted, each.schema)), sent)
+            found.append(each)
+    return found

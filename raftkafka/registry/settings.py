@@ -1,4 +1,7 @@
-"""Handlers for the config and the mode of the registry, a context or a subject. Layer 4."""
+"""Handlers for the config and the mode of the registry, a context or a subject. Layer 4.
+
+These three are the scopes. A narrower scope inherits what it does not set.
+"""
 
 from __future__ import annotations
 
@@ -20,6 +23,7 @@ _MODES: Final = ("READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT")
 
 
 def config(state: State, call: Call) -> Json:
+    """The effective config of the scope, or only what a subject sets itself."""
     _require_reader(call)
     effective = state.config(call.scope)
     if _inherits(call):
@@ -32,11 +36,13 @@ def config(state: State, call: Call) -> Json:
 
 
 def set_config(state: State, call: Call) -> Json:
-    """Keys that the request omits keep their values."""
+    """Change the config of the scope. Keys that the request omits keep their values."""
     _require_writer(call)
     request = call.body(CONFIG | {"compatibility": str, "compatibilityLevel": str})
     updated = state.configs.get(call.scope, {}) | request
-    if (level := updated.pop("compatibility", request.get("compatibilityLevel"))) is not None:
+    # A request may use either name for the level. Only the second is stored.
+    level = updated.pop("compatibility", request.get("compatibilityLevel"))
+    if level is not None:
         if level.upper() not in LEVELS:
             raise RegistryError(
                 Code.INVALID_COMPATIBILITY, f"Invalid compatibility level. Use one of {', '.join(LEVELS)}"
@@ -50,6 +56,7 @@ def set_config(state: State, call: Call) -> Json:
 
 
 def delete_config(state: State, call: Call) -> Json:
+    """Remove the config of the scope, and answer with it."""
     _require_writer(call)
     _check_set(state.configs, call)
     state.check_writable(call.scope)
@@ -59,6 +66,7 @@ def delete_config(state: State, call: Call) -> Json:
 
 
 def mode(state: State, call: Call) -> Json:
+    """The mode of the scope. Everything is read-only while a link or a restore fills `_schemas`."""
     _require_reader(call)
     if state.link is not None:
         return {"mode": "READONLY"}
@@ -68,24 +76,19 @@ def mode(state: State, call: Call) -> Json:
 
 
 def set_mode(state: State, call: Call) -> Json:
+    """Change the mode of the scope. Without `force`, an import needs a scope that has no active versions."""
     _require_writer(call)
     wanted = call.body({"mode": str}).get("mode", "").upper()
     if wanted not in _MODES:
         raise RegistryError(Code.INVALID_MODE, f"Invalid mode. Use one of {', '.join(_MODES)}")
     if wanted == "IMPORT" and state.mode(call.scope) != "IMPORT" and not call.flag("force"):
-        versions = state.in_scope(call.scope)
-        if not all(each.deleted for each in sliced(versions)):
-            raise RegistryError(Code.NOT_PERMITTED, "Cannot import into existing subjects without force=true")
-        # Soft-deleted versions would hold ids that the import may need.
-        for subject in sliced(dict.fromkeys(each.subject for each in sliced(versions))):
-            call.require(subject, AclOperation.DELETE)
-        check_unreferenced(state, versions, permanent=True)
-        call.records += records.removal(versions, state.last_ids)
+        _clear_for_import(state, call)
     call.records.append(records.of_subject("MODE", call.scope, {"mode": wanted}))
     return {"mode": wanted}
 
 
 def delete_mode(state: State, call: Call) -> Json:
+    """Remove the mode of the scope, and answer with it."""
     _require_writer(call)
     _check_set(state.modes, call)
     previous = {"mode": state.mode(call.scope)}
@@ -93,7 +96,20 @@ def delete_mode(state: State, call: Call) -> Json:
     return previous
 
 
+def _clear_for_import(state: State, call: Call) -> None:
+    """Remove the soft-deleted versions of the scope, which would hold ids that the import may need."""
+    versions = state.in_scope(call.scope)
+    if not all(each.deleted for each in sliced(versions)):
+        raise RegistryError(Code.NOT_PERMITTED, "Cannot import into existing subjects without force=true")
+    subjects = dict.fromkeys(each.subject for each in sliced(versions))
+    for subject in sliced(subjects):
+        call.require(subject, AclOperation.DELETE)
+    check_unreferenced(state, versions, permanent=True)
+    call.records += records.removal(versions, state.last_ids)
+
+
 def _require_reader(call: Call) -> None:
+    """Every caller may read the global settings. Those of another scope need any one of these ACLs."""
     if call.scope not in ("", ALL_CONTEXTS):
         call.require(
             call.scope, AclOperation.DESCRIBE_CONFIGS, AclOperation.ALTER_CONFIGS, AclOperation.READ, AclOperation.WRITE
@@ -101,10 +117,12 @@ def _require_reader(call: Call) -> None:
 
 
 def _require_writer(call: Call) -> None:
+    """The settings of all contexts need the ACL of the whole registry."""
     call.require("" if call.scope == ALL_CONTEXTS else call.scope, AclOperation.ALTER_CONFIGS)
 
 
 def _inherits(call: Call) -> bool:
+    """Whether the request asks for the effective setting, and not only for the subject's own."""
     return "subject" not in call.path or call.flag("defaultToGlobal")
 
 

@@ -1,4 +1,7 @@
-"""Schemas, their versions, and the names of subjects. Layer 4."""
+"""Schemas, their versions, and the names of subjects. Layer 4.
+
+A subject is a named sequence of versions. A context is a namespace of subjects with ids of its own.
+"""
 
 from __future__ import annotations
 
@@ -12,8 +15,11 @@ from raftkafka.model.slices import pause, sliced, sliced_sparsely
 from raftkafka.schemas.documents import Json, compact
 
 LATEST: Final = -1
+"""The version number that stands for the newest version."""
 NUMBERS_END: Final = 1 << 31
+"""All ids and version numbers are below this."""
 ALL_CONTEXTS: Final = ":.__GLOBAL:"
+"""The scope whose config and mode all contexts inherit."""
 _CONTEXT: Final = re.compile(r":\.[^:]*:")
 
 
@@ -25,11 +31,15 @@ def context_of(subject: str) -> str:
 
 def qualified(subject: str, context: str) -> str:
     """The stored name of `subject`, which belongs to `context` unless it names its own."""
-    return (subject if context_of(subject) else context + subject).removeprefix(":.:")
+    if not context_of(subject):
+        subject = context + subject
+    return subject.removeprefix(":.:")  # The default context has no prefix.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
 class Reference:
+    """A schema's use of a version of a subject, which its text calls `name`."""
+
     name: str
     subject: str
     version: int
@@ -41,12 +51,14 @@ class Schema:
 
     text: str
     type: str
+    """AVRO, PROTOBUF or JSON."""
     references: tuple[Reference, ...]
     metadata: Json | None
     rule_set: Json | None
 
     @classmethod
     def from_json(cls, document: Json) -> Schema:
+        """Read a request or a stored value that has the shape `documents.SCHEMA`. May pause."""
         return cls(
             text=document.get("schema", ""),
             type=document.get("schemaType", "AVRO"),
@@ -56,18 +68,18 @@ class Schema:
         )
 
     def to_json(self) -> Json:
-        optional = {
-            "references": [
+        """The fields of a response or a stored value. Empty ones are omitted."""
+        document: Json = {"schemaType": self.type}
+        if self.references:
+            document["references"] = [
                 {"name": each.name, "subject": each.subject, "version": each.version} for each in self.references
-            ],
-            "metadata": self.metadata,
-            "ruleSet": self.rule_set,
-        }
-        return {
-            "schemaType": self.type,
-            **{key: value for key, value in optional.items() if value},
-            "schema": self.text,
-        }
+            ]
+        if self.metadata:
+            document["metadata"] = self.metadata
+        if self.rule_set:
+            document["ruleSet"] = self.rule_set
+        document["schema"] = self.text
+        return document
 
     @property
     def properties(self) -> dict[str, str]:
@@ -81,7 +93,7 @@ class Schema:
 
     @property
     def guid(self) -> str:
-        """An MD5 hash of the content. It follows Confluent's layout, except for rule sets."""
+        """An MD5 hash of the content. It follows Confluent's layout, except for rule sets. May pause."""
         content = bytearray(self.text.encode())
         for each in sliced_sparsely(self.references):
             content += (each.name + each.subject).encode() + each.version.to_bytes(4, signed=True)
@@ -103,19 +115,23 @@ class Version:
     number: int
     id: int
     guid: str
+    """The schema's own guid, unless another registry has stored a different one."""
     schema: Schema
     deleted: bool = False
+    """Soft-deleted: hidden from its subject, but still served by id."""
     has_old_key: bool = False
     """A record of it has a key with magic 0, which compaction does not match with today's key."""
     spellings: dict[bool, tuple[int, ...]] = field(default_factory=dict, compare=False)
     """The cache of `resolution.spellings`."""
 
     def to_json(self) -> Json:
-        return {
+        document = {
             "subject": self.subject,
             "version": self.number,
             "id": self.id,
             "guid": self.guid,
             **self.schema.to_json(),
-            **({"deleted": True} if self.deleted else {}),
         }
+        if self.deleted:
+            document["deleted"] = True
+        return document

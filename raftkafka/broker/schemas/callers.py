@@ -18,32 +18,36 @@ from raftkafka.ports.registry import Registry
 
 @frozen
 class Callers:
-    """`is_current`: whether the node has read the ACLs that were there when it started."""
+    """The entrance of a registry: it gives each request the ACLs of the user who has sent it."""
 
     registry: Registry
     authorizer: Authorizer | None
+    """None if the cluster has no ACLs. Every caller may then do everything."""
     is_current: Callable[[], bool]
+    """Whether the node has read the ACLs that were there when it started."""
 
     async def ask(self, context: RequestContext, request: AskRegistry) -> AskRegistryResponse:
-        """Raises ApiError."""
+        """Answer a client's request, or one that another node has passed on for its user. Raises ApiError."""
         if request.user is not None:
             if not context.is_node:
                 raise ApiError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "only a node may ask in the name of a user")
             context = visitor(context.listener, request.host, request.user)
         if self.authorizer is not None and not self.is_current():
             raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, "this node has not read the ACLs yet")
-        api = f"{request.method} {request.target.partition('?')[0]}"
-        # A copy, because later requests change the context of a connection.
-        return await self.registry.answer(
-            request, _Rights(authorizer=self.authorizer, context=replace(context), api=api)
-        )
+        path = request.target.partition("?")[0]
+        # The context is copied, because later requests change the context of a connection.
+        rights = _Rights(authorizer=self.authorizer, context=replace(context), api=f"{request.method} {path}")
+        return await self.registry.answer(request, rights)
 
 
 @frozen
 class _Rights:
+    """What the user of one request may do. The ACLs of a subject are those of a topic name, see `_name`."""
+
     authorizer: Authorizer | None
     context: RequestContext
     api: str
+    """The request's method and path, for the audit log."""
 
     @property
     def user(self) -> str:
@@ -54,10 +58,13 @@ class _Rights:
         return self.context.client_host
 
     def may(self, operation: AclOperation, subject: str) -> bool:
-        authorizer = self.authorizer
-        return authorizer is None or authorizer.allows(self.context, operation, AclResourceType.TOPIC, _name(subject))
+        """Whether the operation is allowed. A denial leaves no trace, so this serves to filter lists."""
+        if self.authorizer is None:
+            return True
+        return self.authorizer.allows(self.context, operation, AclResourceType.TOPIC, _name(subject))
 
     def admits(self, operation: AclOperation, subject: str) -> bool:
+        """Like `may`, but a denial is audited."""
         if self.authorizer is None or self.may(operation, subject):
             return True
         self.authorizer.refused(self.context, operation, AclResourceType.TOPIC, _name(subject), api=self.api)
@@ -69,4 +76,7 @@ class _Rights:
 
 
 def _name(subject: str) -> str:
-    return SUBJECT_PREFIX + subject if subject else SCHEMAS_TOPIC
+    """The topic name whose ACLs apply to a subject. The empty subject stands for the whole registry."""
+    if not subject:
+        return SCHEMAS_TOPIC
+    return SUBJECT_PREFIX + subject

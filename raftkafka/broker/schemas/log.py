@@ -26,9 +26,11 @@ from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_TOPIC_ID, LeaderEpoch, Nod
 from raftkafka.model.topics import SCHEMAS_TOPIC
 from raftkafka.ports.peer import PeerUnavailableError
 
-CHUNK_BYTES: Final = 256 << 10
+READ_MAX_BYTES: Final = 256 << 10
 CONFIRM_S: Final = 1.0
+"""The wait for the other replicas to deny a newer leader."""
 COMMIT_S: Final = 5.0
+"""The wait for the followers to confirm a write."""
 _REPLICAS_MAX: Final = 3
 _CONNECTIONS_MAX: Final = 16
 _CONFIGS: Final = {
@@ -43,7 +45,10 @@ _HISTORY: Final = DescribePartitionHistory(topic=SCHEMAS_TOPIC, partition=_PARTI
 
 
 class SchemaLog:
-    """The first write creates the topic. Until then, a link can bring the one of another cluster."""
+    """A node's access to `_schemas`: it serves a request as the topic's leader, or sends it to the leader.
+
+    The first write creates the topic. Until then, a link can bring the one of another cluster.
+    """
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -55,11 +60,14 @@ class SchemaLog:
         """The waiting requests of each connection. Responses keep their order, so a slow one would hold up the others."""
 
     async def sync(self, request: SyncSchemas, *, passes_on: bool = True) -> SyncSchemasResponse:
-        """Raises ApiError, and the request may be repeated. Its changes may have been appended."""
-        services = self._services
+        """Append the request's changes, if it has any, and read from its offset.
+
+        Without `passes_on`, a node that does not lead refuses the request. Raises ApiError, and the request may be
+        repeated. Its changes may have been appended.
+        """
         if request.changes and not self._topic.exists:
             await self._topic.require("")
-        topic = services.store.image.topic_by_name(SCHEMAS_TOPIC)
+        topic = self._services.store.image.topic_by_name(SCHEMAS_TOPIC)
         try:
             if topic is None:
                 await self._confirm_absence()
@@ -69,9 +77,7 @@ class SchemaLog:
                 return await self._lead(topic, request)
             if leader == NO_NODE or not passes_on:
                 raise ApiError(ErrorCode.LEADER_NOT_AVAILABLE, f"{SCHEMAS_TOPIC} has no leader")
-            # Responses keep their order, so a read must not share the connection of a write.
-            purpose, timeout_s = ("schema writes", COMMIT_S) if request.changes else ("schemas", CONFIRM_S)
-            response = await services.peers.request(leader, request, timeout_s=timeout_s + CONFIRM_S, purpose=purpose)
+            return await self._sync_at(leader, request)
         except ApiError as error:
             if error.code is ErrorCode.UNSUPPORTED_VERSION:
                 raise ApiError(error.code, f"the leader of {SCHEMAS_TOPIC} runs an older release; upgrade it") from None
@@ -80,55 +86,80 @@ class SchemaLog:
             raise ApiError(ErrorCode.LEADER_NOT_AVAILABLE, str(error)) from error
         except (CorruptionError, StorageError) as error:
             raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error)) from error
-        assert isinstance(response, SyncSchemasResponse)
-        return response
 
     async def pass_on(self, request: AskRegistry, parsing_s: float) -> AskRegistryResponse | None:
         """Ask the leader's registry, which must parse too. None if this node leads, or the leader runs no registry."""
         topic = self._services.store.image.topic_by_name(SCHEMAS_TOPIC)
-        leader = NO_NODE if topic is None else topic.partitions[_PARTITION].leader
+        if topic is None:
+            return None
+        leader = topic.partitions[_PARTITION].leader
         if leader in (NO_NODE, self._node_id):
             return None
-        purpose, timeout_s = min(self._passed_on, key=self._passed_on.__getitem__), 2 * (COMMIT_S + parsing_s)
+
+        purpose = min(self._passed_on, key=self._passed_on.__getitem__)  # The least busy connection.
+        timeout_s = 2 * (COMMIT_S + parsing_s)
         self._passed_on[purpose] += 1
         try:
             response = await self._services.peers.request(leader, request, timeout_s=timeout_s, purpose=purpose)
         finally:
             self._passed_on[purpose] -= 1
         assert isinstance(response, AskRegistryResponse)
-        if response.error_code not in (ErrorCode.NONE, ErrorCode.UNSUPPORTED_VERSION):
+        if response.error_code is ErrorCode.UNSUPPORTED_VERSION:
+            return None
+        if response.error_code is not ErrorCode.NONE:
             raise ApiError(response.error_code, response.error_message or "")
-        return response if response.error_code is ErrorCode.NONE else None
+        return response
+
+    async def _sync_at(self, leader: NodeId, request: SyncSchemas) -> SyncSchemasResponse:
+        # Responses keep their order, so a read must not share the connection of a write.
+        if request.changes:
+            purpose = "schema writes"
+            work_s = COMMIT_S
+        else:
+            purpose = "schemas"
+            work_s = CONFIRM_S
+        response = await self._services.peers.request(leader, request, timeout_s=work_s + CONFIRM_S, purpose=purpose)
+        assert isinstance(response, SyncSchemasResponse)
+        return response
 
     def _new_topic(self) -> NewTopic:
+        """The topic, with as many replicas as the cluster can hold. A voter counts even before it has registered."""
         image = self._services.store.image
-        nodes = max(len(image.members()), len(self._services.consensus.voters())) - len(image.controllers_only())
-        replicas = max(1, min(nodes, _REPLICAS_MAX))
-        configs = *_CONFIGS.items(), ("min.insync.replicas", str((replicas + 1) // 2))
-        return NewTopic(name=SCHEMAS_TOPIC, num_partitions=1, replication_factor=replicas, configs=configs)
+        nodes = max(len(image.members()), len(self._services.consensus.voters()))
+        brokers = nodes - len(image.controllers_only())
+        replicas = max(1, min(brokers, _REPLICAS_MAX))
+        configs = _CONFIGS | {"min.insync.replicas": str((replicas + 1) // 2)}
+        return NewTopic(
+            name=SCHEMAS_TOPIC, num_partitions=1, replication_factor=replicas, configs=tuple(configs.items())
+        )
 
     async def _lead(self, topic: Topic, request: SyncSchemas) -> SyncSchemasResponse:
+        """Serve a request as the leader: append, make sure that this node still leads, and then read."""
         partition = self._services.replicas.require(topic.topic_id, _PARTITION)
-        log, epoch = partition.log, partition.leader_epoch
+        log = partition.log
+        epoch = partition.leader_epoch
         if not partition.check_leader(NO_EPOCH).hw_serves_consumers():
             raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, f"the new leader of {SCHEMAS_TOPIC} waits for its followers")
         offset = Offset(request.offset)
+        # Otherwise the caller's state is not a prefix of this log, and the caller must start over.
         continues = request.topic_id == topic.topic_id and log.log_start_offset <= offset <= partition.high_watermark
+
         is_written = False
         if request.changes and continues and partition.mirror is None:
             is_written = await self._append(partition, epoch, request)
-        if not is_written:
-            state = topic.partitions[_PARTITION]
-            brokers = self._services.store.image.brokers
-            live = [each for each in state.replicas if each in brokers and not brokers[each].fenced]
-            await self._confirm({*state.isr, *state.elr, *live}, epoch)
+        if not is_written:  # A committed write proves the leadership by itself.
+            await self._confirm(self._possible_successors(topic), epoch)
         partition.check_leader(epoch)
-        end, offset = partition.high_watermark, offset if continues else log.log_start_offset
+
+        end = partition.high_watermark
+        if not continues:
+            offset = log.log_start_offset
         batches = b""
         if offset < end:
-            read = await log.reads.read_cold(offset, max_bytes=CHUNK_BYTES, end=end)
+            read = await log.reads.read_cold(offset, max_bytes=READ_MAX_BYTES, end=end)
+            batches = bytes(read.records)
             # Compaction may have left no record between the offset and the end.
-            batches, offset = bytes(read.records), read.next_offset if read.next_offset > offset else end
+            offset = read.next_offset if read.next_offset > offset else end
         return SyncSchemasResponse(
             topic_id=topic.topic_id,
             is_written=is_written,
@@ -139,8 +170,14 @@ class SchemaLog:
             link=None if partition.mirror is None else partition.mirror.link,
         )
 
+    def _possible_successors(self, topic: Topic) -> set[NodeId]:
+        state = topic.partitions[_PARTITION]
+        brokers = self._services.store.image.brokers
+        live = [each for each in state.replicas if each in brokers and not brokers[each].fenced]
+        return {*state.isr, *state.elr, *live}
+
     async def _append(self, partition: Partition, epoch: LeaderEpoch, request: SyncSchemas) -> bool:
-        """False if the log has grown since the changes were decided."""
+        """Append the changes, and wait until they are committed. False if the log has grown since they were decided."""
         services = self._services
         if partition.log.config.deletes:
             await self._end_retention()
@@ -161,7 +198,7 @@ class SchemaLog:
         return is_next
 
     async def _end_retention(self) -> None:
-        """Somebody else has created the topic, with a policy that would delete schemas."""
+        """Make the topic compacted: a client has created it, with a policy that would delete schemas."""
         compact = AlterableConfig(name="cleanup.policy", value="compact")
         resource = AlterConfigsResource(
             resource_type=ResourceType.TOPIC, resource_name=SCHEMAS_TOPIC, configs=(compact,)
@@ -171,6 +208,7 @@ class SchemaLog:
         await services.channel.ask(request, timeout_s=services.timeout_s, purpose="forward")
 
     async def _confirm_absence(self) -> None:
+        """Raise unless no live broker knows the topic. This node's image may lag behind its creation."""
         if not self._services.has_lease():
             raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, "this node has lost touch with the controller")
         brokers = self._services.store.image.brokers.values()
