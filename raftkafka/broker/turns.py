@@ -1,7 +1,7 @@
 """Shares the event loop: long work runs in slices, and all slices of one loop iteration share one budget (ADR 37).
 
-Layer 3. Work is an ordinary function with the marks of `model.slices`. It runs in a greenlet, so it can pause at any
-depth, and on the loop's thread, so it needs no locks. Timers and sockets, and with them Raft and the broker's
+Layer 3. Work is an ordinary function with the yield points of `model.slices`. It runs in a greenlet, so it can pause at
+any depth, and on the loop's thread, so it needs no locks. Timers and sockets, and with them Raft and the broker's
 heartbeats, are served between two turns. One greenlet runs new jobs one after the other until one of them pauses, so
 short jobs share the cost of the switch.
 
@@ -117,7 +117,7 @@ class Turns:
         """Run `function`, beginning at once if the turn has time left. The future of short work is then already done.
 
         Work that other work starts begins when that slice has ended. Cancelling the future raises CancelledError at the
-        mark where the work has paused.
+        yield point where the work has paused.
         """
         job, new = self.job(), self.new
         result = job.result = job.loop.create_future()
@@ -147,7 +147,7 @@ class Turns:
             job.loop.call_soon(self._turn)
 
     def run_if_time_left(self, step: Callable[[], object]) -> bool:
-        """Run a short step without marks in the caller's callback, which saves a job. False if the turn is used up."""
+        """Run a short step without yield points in the caller's callback, which saves a job. False if the turn is used up."""
         if self._left_s <= 0:
             return False
         began = self._now()
@@ -311,7 +311,7 @@ def turns() -> Turns:
 
 
 def in_slices(function: Callable[_P, _T], /, *arguments: _P.args, **named: _P.kwargs) -> asyncio.Future[_T]:
-    """`await in_slices(function, ...)` calls the function, and lets others run at its marks."""
+    """`await in_slices(function, ...)` calls the function, and lets others run at its yield points."""
     return turns().start(partial(function, *arguments, **named))
 
 

@@ -1,8 +1,10 @@
-"""Marks the places where long work may pause, so that the event loop serves others in between (ADR 37). Layer 0.
+"""Yield points: where long work may pause, so that the event loop serves others in between (ADR 37). Layer 0.
 
-A mark has an effect only in work that `broker.turns` runs. Everywhere else, such as in clients and in other threads, the
-code runs straight through. Invariant: code between two marks is atomic. Anything may change during a pause, so iterate
-over values, such as a request or an image, or over a copy.
+A yield point has an effect only in work that `broker.turns` runs. Everywhere else, such as in clients and in other
+threads, the code runs straight through. A function with yield points says "May pause." in its docstring.
+
+Invariant: code between two yield points is atomic. Anything may change during a pause, so iterate over values, such as
+a request or an image, or over a copy.
 """
 
 from __future__ import annotations
@@ -25,14 +27,14 @@ PAUSE: Final[ContextVar[Callable[[], None] | None]] = ContextVar("pause", defaul
 
 
 def pause() -> None:
-    """Let others run if this slice is used up."""
+    """A yield point: let others run if this slice is used up."""
     if (if_due := PAUSE.get()) is not None:
         if_due()
 
 
 @contextmanager
 def unpaused() -> Iterator[None]:
-    """Marks have no effect in this block."""
+    """Yield points have no effect in this block."""
     token = PAUSE.set(None)
     try:
         yield
@@ -41,18 +43,18 @@ def unpaused() -> Iterator[None]:
 
 
 def sliced(items: Iterable[_T]) -> Iterable[_T]:
-    """The same items. The loop over them may pause between two of them."""
+    """The same items. The loop over them has a yield point after each."""
     if_due = PAUSE.get()
     return items if if_due is None else _with_pauses(items, if_due)
 
 
 def sliced_rows(rows: Sequence[_T]) -> Iterable[_T]:
-    """As `sliced`, for rows that take microseconds each. A few of them get no marks, which keeps small requests fast."""
+    """As `sliced`, for rows that take microseconds each. A few get no yield points, so small requests stay fast."""
     return rows if len(rows) <= FEW_ROWS else sliced(rows)
 
 
 def sliced_sparsely(rows: Sequence[_T]) -> Iterable[_T]:
-    """As `sliced_rows`, with one mark after every few rows, for loops in which a mark costs as much as a row."""
+    """As `sliced_rows`, with one yield point after every few rows, for loops in which one costs as much as a row."""
     if len(rows) <= FEW_ROWS or (if_due := PAUSE.get()) is None:
         return rows
     step = FEW_ROWS or 1
@@ -60,7 +62,7 @@ def sliced_sparsely(rows: Sequence[_T]) -> Iterable[_T]:
 
 
 def sliced_sort(rows: Sequence[_Row]) -> list[_Row]:
-    """As `sorted`, with marks."""
+    """As `sorted`, with yield points. May pause."""
     if len(rows) <= SORTED_AT_ONCE:
         return sorted(rows)
     runs = [sorted(rows[at : at + SORTED_AT_ONCE]) for at in sliced(range(0, len(rows), SORTED_AT_ONCE))]

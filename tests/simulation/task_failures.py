@@ -23,6 +23,7 @@ from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
 from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.logs.log_dirs import LogDirs
+from raftkafka.broker.logs.log_remover import LogRemover
 from raftkafka.broker.replication.answers import Answers
 from raftkafka.broker.replication.reconciler import Reconciler
 from tests.simulation.loop import OWNER, Incarnation
@@ -34,7 +35,7 @@ TASK_FAILURE: Final = "task_failure"
 CONTAINED: Final = "logs the exception"
 STEPS: Final = (
     (TaskKind.REPLICA_LOG, LogDirs, "open"),
-    (TaskKind.REPLICA_LOG, LogDirs, "_delete_directory"),
+    (TaskKind.REPLICA_LOG, LogRemover, "_delete_directory"),
     (TaskKind.REPLICA_ROLE, Reconciler, "_take_role"),
     (TaskKind.REPLICA_APPEND, Answers, "_append"),
     (TaskKind.LINK_COPY, Copy, "take"),

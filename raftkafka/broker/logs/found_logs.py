@@ -186,7 +186,7 @@ def _move_state(name: LogName, log: LogState, source: OpenLogDir, target: OpenLo
     target.directory.state.set(name, log)
     if (file := target.directory.state_file) is not None:
         file.sync_now()  # before the source forgets the log
-    if source.upkeep.give_up(TopicIdPartition(log.topic_id, PartitionIndex(name[1]))):
+    if source.checkpointer.give_up(TopicIdPartition(log.topic_id, PartitionIndex(name[1]))):
         why = f"{name[0]}-{name[1]} was moved to {target.directory.path} without a replay of {source.journal.path}"
         _log.error("%s: if the machine has lost power, records may be missing", why)
         target.directory.admit_loss(why, [name])

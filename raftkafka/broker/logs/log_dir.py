@@ -16,7 +16,7 @@ from typing import Final
 
 from raftkafka.broker.logs.damaged_copies import DamagedCopies
 from raftkafka.broker.logs.flusher import Flusher
-from raftkafka.broker.logs.journal_upkeep import JournalUpkeep
+from raftkafka.broker.logs.journal_checkpointer import JournalCheckpointer
 from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.broker.logs.late_sync import AFTER_SEGMENTS_S, LateSync
 from raftkafka.broker.partitions.disk_space import DiskSpace
@@ -63,7 +63,7 @@ class OpenLogDir:
     leaving: int = 0
     """Logs that have left `partitions`, but are still open under their own names."""
     failed: StorageError | None = None
-    upkeep: JournalUpkeep = field(init=False)
+    checkpointer: JournalCheckpointer = field(init=False)
     copies: DamagedCopies = field(init=False)
     disputed: set[TopicIdPartition] = field(init=False)
     """Found logs that are listed under another topic id. Either id may be damaged, so they are never deleted."""
@@ -93,7 +93,7 @@ class OpenLogDir:
     async def begin_state_file(self) -> None:
         """Move to the checksummed state, once the feature level allows it. On a full disk, a later call does."""
         with suppress(DiskFullError):
-            async with self.upkeep.at_rest(), self.writing:
+            async with self.checkpointer.at_rest(), self.writing:
                 if self.directory.state_file is None and self.is_there():
                     with self.taking_offline(StorageError, unless=DiskFullError):
                         self.begin_state_file_now()
@@ -189,7 +189,7 @@ class OpenLogDir:
     async def before_removal(self, partition: Partition) -> None:
         """Wait for the log's syncs. If a stop cancels this, the log stays behind unsynced, so that stop is not clean."""
         self.leaving += 1
-        await self.upkeep.before_removal(partition)
+        await self.checkpointer.before_removal(partition)
         self.leaving -= 1
 
     def online(self) -> Iterator[Partition]:
@@ -209,7 +209,7 @@ class OpenLogDir:
             raise refusal
 
     async def close(self, broker_epoch: BrokerEpoch) -> None:
-        await self.upkeep.close()
+        await self.checkpointer.close()
         await in_slices(self._close_logs)
         await self.save(with_segments=True)
         # A log that was never opened was never recovered, and a clean marker would make the next start trust it.
@@ -221,7 +221,7 @@ class OpenLogDir:
 
     def release(self) -> None:
         """Write nothing more, and unlock the directory."""
-        self.upkeep.stop()
+        self.checkpointer.stop()
         self.copies.stop()
         self._late_sync.stop()
         self.space.close()

@@ -51,7 +51,7 @@ class Broker:
             feature_level=lambda: LOG_STATE,
         )
         [self.directory] = self.logs._dirs
-        disk.is_checkpointing = self.directory.upkeep._turn.locked
+        disk.is_checkpointing = self.directory.checkpointer._turn.locked
 
     def note(self) -> None:
         for at, partition in self.open_logs.items():

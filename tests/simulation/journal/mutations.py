@@ -7,8 +7,8 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any
 
-from raftkafka.broker.logs import journal_upkeep, log_dirs
-from raftkafka.broker.logs.journal_upkeep import JournalUpkeep
+from raftkafka.broker.logs import directory_opener, journal_checkpointer
+from raftkafka.broker.logs.journal_checkpointer import JournalCheckpointer
 from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.model.errors import DiskFullError, SyncFailedError
 from raftkafka.storage.directory.log_directory import LogDirectory
@@ -45,7 +45,7 @@ def replay_what_was_deleted() -> Bug:
 
         return replaying
 
-    return _replaced(journal_upkeep, "replay", creating)
+    return _replaced(journal_checkpointer, "replay", creating)
 
 
 def replay_into_a_new_topic() -> Bug:
@@ -63,12 +63,12 @@ def replay_into_a_new_topic() -> Bug:
 
         return reading
 
-    return _replaced(log_dirs, "read_journal", by_name)
+    return _replaced(directory_opener, "read_journal", by_name)
 
 
 def replay_into_a_new_replica() -> Bug:
     """A partition that returns to the node gets its log while entries of the old log are live."""
-    return _skipped(JournalUpkeep, "may_name")
+    return _skipped(JournalCheckpointer, "may_name")
 
 
 def replay_released_commits() -> Bug:
@@ -126,7 +126,7 @@ def stall_writes_for_a_checkpoint() -> Iterator[None]:
     stalled: set[JournalWriter] = set()
 
     def stalling(original: Any) -> Any:
-        async def save(self: JournalUpkeep) -> None:
+        async def save(self: JournalCheckpointer) -> None:
             stalled.add(self._writer)
             await original(self)
             stalled.remove(self._writer)
@@ -135,7 +135,7 @@ def stall_writes_for_a_checkpoint() -> Iterator[None]:
         return save
 
     with (
-        _replaced(JournalUpkeep, "_save", stalling),
+        _replaced(JournalCheckpointer, "_save", stalling),
         _replaced(JournalWriter, "_go_on", lambda original: lambda self: self in stalled or original(self)),
     ):
         yield
@@ -152,12 +152,12 @@ def skip_the_replay_on_a_full_disk() -> Bug:
 
         return replaying
 
-    return _replaced(journal_upkeep, "replay", skipping)
+    return _replaced(journal_checkpointer, "replay", skipping)
 
 
 def release_before_the_segments_are_synced() -> Bug:
     """A checkpoint only moves the head."""
-    return _replaced(JournalUpkeep, "_save", lambda _: _do_not_wait)
+    return _replaced(JournalCheckpointer, "_save", lambda _: _do_not_wait)
 
 
 HUNTS = Hunts(

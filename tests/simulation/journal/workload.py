@@ -81,7 +81,7 @@ class Workload:
         with suppress(StorageError):
             if not await self.settle() or not (online := self._online()):
                 return
-            await directory.upkeep.checkpoint()
+            await directory.checkpointer.checkpoint()
             partition = broker.open_logs[at := self._random.choice(online)]
             broker.append(at, SMALL_BYTES)
             if not await self.settle() or partition not in directory.writer.unsaved:
@@ -89,7 +89,7 @@ class Workload:
             disk.gate.clear()
             try:
                 held = disk.held
-                broker.spawn(directory.upkeep.checkpoint())
+                broker.spawn(directory.checkpointer.checkpoint())
                 await _until(lambda: disk.held > held or directory.failed is not None)
                 broker.append(at, SMALL_BYTES)
                 # After a roll, or without space, the append needs a sync of its segment.

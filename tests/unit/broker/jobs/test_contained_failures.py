@@ -9,7 +9,7 @@ import pytest
 from raftkafka.broker.coordinators.timers import Timers
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.cleaner import LogCleaner
-from raftkafka.broker.logs.log_dirs import LogDirs
+from raftkafka.broker.logs.log_opener import LogOpener
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
 
@@ -36,7 +36,7 @@ async def break_for_bad(world, monkeypatch):
 
 
 async def test_a_log_that_cannot_be_opened_is_reported_and_retried(world, break_for_bad, failed_tasks, monkeypatch):
-    break_for_bad(LogDirs, "_config_of", lambda _, topic: topic.name)
+    break_for_bad(LogOpener, "config_of", lambda _, topic: topic.name)
     bad = world.create("bad", 1)
     await world.leading("good")
     assert [each.topic_id for each in world.reconciler.offline()] == [bad.topic_id]

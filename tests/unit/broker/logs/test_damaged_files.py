@@ -39,7 +39,7 @@ async def lose_power_after(world, partition, *values):
     synced = segment_of(partition).read_bytes()
     for value in values:
         await world.send(partition, records=world.batch(value))
-    await world.logs._dirs[0].upkeep._note_durable()
+    await world.logs._dirs[0].checkpointer._note_durable()
     crash(world)
     segment_of(partition).write_bytes(synced)
 

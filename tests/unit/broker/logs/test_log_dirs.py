@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from raftkafka.broker.handlers.delete_records import delete_records_before
-from raftkafka.broker.logs import log_dir, log_dirs
+from raftkafka.broker.logs import log_dir, retention
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.metadata.commands import ElectUncleanLeader, UnfenceBroker
 from raftkafka.model.api.broker_lifecycle import HeldLogs, OfflineReplica
@@ -698,7 +698,7 @@ async def test_all_logs_of_a_failed_directory_refuse_appends_before_all_replicas
 
 
 async def test_a_log_of_many_segments_is_opened_and_shortened_in_slices(world, monkeypatch):
-    monkeypatch.setattr(log_dirs, "SEGMENTS_AT_ONCE", 2)
+    monkeypatch.setattr(retention, "SEGMENTS_AT_ONCE", 2)
     world.start_brokers(1)
     world.run()
     partition = await world.leading("orders", 1)

@@ -47,8 +47,11 @@ class _Turn(asyncio.Lock):
         await runner.idle(self.acquire())
 
 
-class JournalUpkeep:
-    """Methods raise StorageError if the disk is full or has failed. A failure takes the directory offline."""
+class JournalCheckpointer:
+    """Moves the records of a journal into synced segments: periodically, after a crash and at a clean stop.
+
+    Methods raise StorageError if the disk is full or has failed. A failure takes the directory offline.
+    """
 
     def __init__(
         self,
@@ -215,20 +218,21 @@ class JournalUpkeep:
         await self.replay()
         async with self._turn:
             self._check()
-            journal, mark = self._journal, self._journal.mark()
-            if journal.file is not None and journal.is_live(mark.sequence - 1):
+            journal = self._journal
+            position = journal.mark()
+            if journal.file is not None and journal.is_live(position.sequence - 1):
                 await self._save()
                 with suppress(DiskFullError):  # the state takes over what the commits know of the logs' ends
                     await self._directory.sync_state()
-                await self._release(mark)
+                await self._release(position)
             await self._end_if_removed()
             self._departed = {key: last for key, last in self._departed.items() if journal.is_live(last)}
 
-    async def _release(self, mark: Mark) -> None:
+    async def _release(self, position: Mark) -> None:
         if self._journal.file is not None:
             with self._directory.taking_offline(StorageError, unless=DiskFullError):
                 size_bytes = self._journal.file.size
-                await self._writer.release(mark)
+                await self._writer.release(position)
                 with suppress(DiskFullError):
                     await self._journal.expect(size_bytes)
 
