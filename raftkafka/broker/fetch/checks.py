@@ -14,7 +14,8 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.model.api.fetch import AbortedTransaction, EpochEndOffset, FetchPartition, FetchPartitionResponse
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_NODE, NodeId, Offset, ProducerId, TopicIdPartition
+from raftkafka.model.ids import NO_EPOCH, NO_NODE, LeaderEpoch, NodeId, Offset, ProducerId, TopicIdPartition
+from raftkafka.replica import append_rules
 from raftkafka.storage.read.planned_read import ReadResult
 
 SelectsReplica = Callable[[Partition, FetchPartition, str], NodeId]
@@ -60,7 +61,7 @@ class FetchChecks:
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER if known else ErrorCode.UNKNOWN_TOPIC_ID)
         if rack_id and not replica and partition.appender.leader is None:
             # KIP-392: a follower serves a rack-aware consumer the records that it knows to be committed.
-            partition.check_follower(wanted.current_leader_epoch)
+            _check_follower(partition, wanted.current_leader_epoch)
             if partition.appender.high_watermark < wanted.fetch_offset <= partition.appender.log_end_offset:
                 raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
             return partition
@@ -147,3 +148,18 @@ def aborted_in(partition: Partition, start: Offset, read: ReadResult) -> tuple[A
             for each in aborted.between(start, read.next_offset)
         ]
     )
+
+
+def _check_follower(partition: Partition, current_leader_epoch: LeaderEpoch) -> None:
+    """Check whether a replica that does not lead may serve a consumer (KIP-392).
+
+    Raises:
+        ApiError: KAFKA_STORAGE_ERROR, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH.
+    """
+    if partition.offline is not None:
+        raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(partition.offline))
+    if partition.state is None or (partition.mirror is not None and partition.mirror.is_restoring):
+        # This node is not currently a replica, so its log is not kept up to date, or the topic is closed.
+        raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    if current_leader_epoch != NO_EPOCH:
+        append_rules.check_epoch(partition.appender, current_leader_epoch)

@@ -6,8 +6,10 @@ from raftkafka.metadata.links import Mirror, read_only
 from raftkafka.metadata.topic_configs import kept_for_schemas
 from raftkafka.model.api.links import MirrorState
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import TimestampMs
 from raftkafka.model.topics import INTERNAL_TOPICS, SCHEMAS_TOPIC
-from raftkafka.storage.log import Log
+from raftkafka.record.markers import Marker
+from raftkafka.storage.log import Appended, Log
 
 
 def write_refusal(topic: str, mirror: Mirror | None, has_registry: bool = False) -> ApiError | None:
@@ -33,3 +35,18 @@ def forget_foreign_producers(log: Log, promoted: Mirror | None) -> None:
     index = log.topic_partition.partition
     if promoted is not None and index < len(promoted.end_offsets):
         log.producers.forget_batches(below=promoted.end_offsets[index], ids_below=promoted.foreign_ids_below)
+
+
+def append_stand_in_marker(
+    log: Log, producer_id: int, now_ms: TimestampMs, least_epoch: int, commits: bool
+) -> Appended:
+    """End the open transaction of one of the source's producers, in place of a marker that the source cannot deliver."""
+    entry = log.producers.entries[producer_id]
+    return log.appender.append_marker(
+        Marker(commits, max(entry.coordinator_epoch, 0)),
+        producer_id=producer_id,
+        producer_epoch=max(entry.epoch, least_epoch),
+        leader_epoch=log.appender.leader_epoch,
+        now_ms=now_ms,
+        is_stand_in=True,
+    )

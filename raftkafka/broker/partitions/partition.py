@@ -1,7 +1,9 @@
 """One replica on this node: its log, its role, and its delayed requests.
 
 Layer 3. Its role and its offsets are stored in the log's append state, which compiled code shares (ADR 43). The high
-watermark moves by `replica.append_rules` on a leader, and by the leader's fetch responses on a follower.
+watermark moves by `replica.append_rules` on a leader, and by the leader's fetch responses on a follower. `roles`
+has the steps of a role change, `fitness` decides when a replica should give up its role, and
+`replication.progress` records how far a leader's followers are.
 """
 
 from __future__ import annotations
@@ -11,37 +13,34 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from raftkafka.broker.partitions.disk_space import DiskSpace, Health
+from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.broker.partitions.follower_starts import FollowerStarts
-from raftkafka.broker.partitions.head_rules import continue_head
-from raftkafka.broker.partitions.mirror_rules import forget_foreign_producers, write_refusal
+from raftkafka.broker.partitions.mirror_rules import append_stand_in_marker, write_refusal
 from raftkafka.broker.partitions.purgatory import CommitQueue, FetchWaiters
 from raftkafka.broker.partitions.remote import RemoteTier
+from raftkafka.broker.partitions.roles import Roles, apply_min_insync_replicas, set_head
 from raftkafka.metadata.image import PartitionState
 from raftkafka.metadata.links import Mirror
-from raftkafka.metadata.reassignment import replication_factor
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 from raftkafka.model.escaping import shell_command
 from raftkafka.model.ids import (
     NO_EPOCH,
     NO_NODE,
     NO_OFFSET,
-    BrokerEpoch,
     LeaderEpoch,
     NodeId,
     Offset,
-    PartitionEpoch,
     TimestampMs,
     TopicIdPartition,
 )
-from raftkafka.model.settings.values import INT64_MAX, FlushPolicy
+from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.model.tiers import NO_HEAD, Head
 from raftkafka.ports.disk import File
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker
 from raftkafka.replica import append_rules
 from raftkafka.replica.leader import LeaderState
-from raftkafka.replica.uncommitted import Backlog, Uncommitted
+from raftkafka.replica.uncommitted import Backlog
 from raftkafka.storage.log import Appended, Log
 
 _log = logging.getLogger("raftkafka.partition")
@@ -81,7 +80,6 @@ class Partition:
         backlog: Backlog,
         has_registry: bool = False,
     ) -> None:
-        self._has_registry = has_registry
         self.log = log
         self.appender = log.appender
         self.topic = topic
@@ -89,8 +87,7 @@ class Partition:
         """Its key in the checkpoints."""
         self.mirror: Mirror | None = None
         """Set while only a link may write here."""
-        self._promoted: Mirror | None = None
-        self.appender.read_only = write_refusal(self.topic, self.mirror, self._has_registry)
+        self.appender.read_only = write_refusal(self.topic, self.mirror, has_registry)
         self.topic_partition: TopicIdPartition = log.topic_partition
         self.counters = PartitionCounters()
         self.waiting_fetches = FetchWaiters(self.appender.followers, self.appender.consumers)
@@ -100,17 +97,18 @@ class Partition:
         self.min_insync_replicas = 1
         self.on_offline: Callable[[Partition], None] | None = None
         """Set by the replica table."""
-        self._node_id = node_id
+        self.node_id = node_id
         self._flusher = flusher
         self.appender.counts_flushed = flush_policy is FlushPolicy.GROUP
         self.appender.high_watermark = _within(log, high_watermark)
-        self._now = now
-        self._lag_time_max_s = lag_time_max_s
-        self._isr_may_change = isr_may_change
+        self.now = now
+        self.isr_may_change = isr_may_change
         self._went_offline = went_offline
         self._device_failed = device_failed
         self.space = space
-        self._backlog = backlog
+        self._roles = Roles(
+            node_id=node_id, now=now, lag_time_max_s=lag_time_max_s, backlog=backlog, has_registry=has_registry
+        )
         self._refusal: DiskFullError | None = None
         self.saved_log_start = log.log_start_offset
         """A log start that survives a crash. `replication.log_starts` raises it while this replica follows."""
@@ -164,14 +162,6 @@ class Partition:
         return self.remote
 
     @property
-    def is_damaged(self) -> bool:
-        """Whether acknowledged records may be lost: the log is corrupt, or a sync failed under a policy that
-        acknowledges before syncing.
-        """
-        damaged = isinstance(self.offline, CorruptionError)
-        return damaged or (self.offline is not None and not self.appender.counts_flushed)
-
-    @property
     def is_leader(self) -> bool:
         return self.leader is not None
 
@@ -183,123 +173,41 @@ class Partition:
         full = self.space.refusal
         return full is not None and (self._refusal is full or self.leader is not None)
 
-    @property
-    def waits_for_disk(self) -> bool:
-        """Whether this replica should neither lead nor fetch, because its disk hangs or is suspect (ADR 57)."""
-        health, state = self.space.health, self.state
-        if health is not Health.SUSPECT or state is None:
-            return health is Health.HUNG
-        # A suspicion removes no follower that keeps up, and never stops the writes or leaves them with one copy.
-        is_in_sync = self._node_id in state.isr
-        if is_in_sync and self.leader is None:
-            return False
-        return len(state.isr) - is_in_sync >= max(2, self.min_insync_replicas)
-
-    @property
-    def should_step_back(self) -> bool:
-        """True when this replica lacks space or waits for its disk, and is in an ISR that has other members."""
-        state, is_unfit = self.state, self.lacks_space or self.waits_for_disk
-        return is_unfit and state is not None and len(state.isr) > 1 and self._node_id in state.isr
-
     # Roles
 
     def lead(self, state: PartitionState, *, min_insync_replicas: int) -> None:
         """Become the leader as the image specifies, or adopt a new ISR within the same leadership."""
         self.set_min_insync_replicas(min_insync_replicas)
-        self._set_head(state.head)
+        set_head(self, state.head)
         if self.leader is not None and state.leader_epoch == self.leader_epoch:
-            self.state = state
-            self.set_min_insync_replicas(min_insync_replicas)
-            if self.leader.replicas != state.replicas:
-                self.leader.set_replicas(state.replicas)
-                self._reset_backlog(len(state.replicas) > 1)
-            if self.leader.on_isr_committed(state.isr, state.partition_epoch, state.elr):
-                self.watermark_moved()
-            self._isr_may_change(self)
+            self._roles.keep_leading(self, state)
+            self.isr_may_change(self)
             self.raise_log_start(state.head.start)
             return
-        # No other broker can have led between consecutive epochs, so pending commits stay valid.
-        self._leave_role(keep_commits=self.leader is not None and state.leader_epoch == self.leader_epoch + 1)
-        self.state = state
-        self.space.catching_up.discard(self.topic_partition)
-        self.leader_id = self._node_id
-        self.appender.leader_epoch = state.leader_epoch
-        continue_head(self.log, state.head)
-        self.truncated()
-        if (epoch := self.log.epochs.epoch_at(Offset(self.appender.log_end_offset - 1))) > state.leader_epoch:
-            # No checksum covers the epoch of a batch.
-            raise CorruptionError(f"{self.log.directory} ends in leader epoch {epoch}, which has not begun yet")
-        self.appender.begin_epoch(state.leader_epoch)
-        forget_foreign_producers(self.log, self._promoted)
-        self._reset_backlog(len(state.replicas) > 1)
-        self.appender.leader = LeaderState(
-            self.appender,
-            node_id=self._node_id,
-            leader_epoch=state.leader_epoch,
-            partition_epoch=state.partition_epoch,
-            replicas=state.replicas,
-            isr=state.isr,
-            elr=state.elr,
-            epoch_start_offset=self.appender.log_end_offset,
-            min_insync_replicas=min(min_insync_replicas, replication_factor(state)),
-            now=self._now(),
-            lag_time_max_s=self._lag_time_max_s,
-        )
-        self._hide()
-        self.waiting_fetches.role_changed()
+        self._roles.begin_leading(self, state)
         if self.appender.counts_flushed and self.appender.flushed_offset < self.appender.log_end_offset:
             self._flusher.request(self)
         # An ISR of one commits its records without waiting for a fetch.
         self._local_progress()
         if state.elr:
-            self._isr_may_change(self)
+            self.isr_may_change(self)
         _log.debug("%s: leading in epoch %d from offset %d", self, self.leader_epoch, self.appender.log_end_offset)
-
-    def _set_head(self, head: Head) -> None:
-        self.head, self.appender.tier_start, self.appender.tier_end = head, head.start, head.end
 
     def set_min_insync_replicas(self, count: int) -> None:
         """Update the minimum ISR size for acks=all."""
         self.min_insync_replicas = count
-        if self.leader is None or self.state is None:
-            return
-        if self.leader.set_min_insync_replicas(min(count, replication_factor(self.state))):
-            self.watermark_moved()
+        apply_min_insync_replicas(self)
 
     def set_mirror(self, mirror: Mirror | None) -> None:
-        """Adopt the topic's mark from the image."""
-        if mirror is (self.mirror or self._promoted):
-            return
-        was_mirrored = self.mirror is not None
-        self.mirror, self._promoted = (None, mirror) if mirror is None or mirror.is_promoted else (mirror, None)
-        self.appender.read_only = write_refusal(self.topic, self.mirror, self._has_registry)
-        if self.leader is not None and was_mirrored != (self.mirror is not None):
-            self._reset_backlog(len(self.leader.replicas) > 1)
-            forget_foreign_producers(self.log, self._promoted)
-        self._hide()
-
-    def _hide(self) -> None:
-        if self.leader is not None:
-            self.leader.is_hidden = self.mirror is not None and self.mirror.is_restoring
+        """Adopt the topic's mirror state from the image."""
+        self._roles.set_mirror(self, mirror)
 
     def follow(self, state: PartitionState) -> None:
         """Follow the leader that the image names, if any."""
         if self.leader is not None:
             self._refusal = self.space.refusal
             _log.debug("%s: no longer leading, epoch %d", self, state.leader_epoch)
-        if has_new_role := self.leader is not None or state.leader_epoch != self.leader_epoch:
-            self._leave_role()
-        self.appender.leader = None
-        self.state = state
-        self._set_head(state.head)
-        self.leader_id = state.leader
-        self.appender.leader_epoch = state.leader_epoch
-        if state.leader == NO_NODE or self._node_id in state.isr or self._node_id in state.adding:
-            self.space.catching_up.discard(self.topic_partition)
-        else:
-            self.space.catching_up.add(self.topic_partition)
-        if has_new_role:
-            self.waiting_fetches.role_changed()
+        self._roles.follow(self, state)
 
     def leave(self, code: ErrorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER) -> None:
         """Stop serving a replica that is deleted or no longer assigned here. Its log is deleted later."""
@@ -310,11 +218,9 @@ class Partition:
 
     def close(self, code: ErrorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER) -> None:
         """Complete all delayed requests. The owner of the log directory closes the log."""
-        self.space.catching_up.discard(self.topic_partition)
-        self.appender.leader = None
-        self._reset_backlog(False)
-        self.waiting_commits.fail(code)
-        self.waiting_fetches.role_changed()
+        self._roles.close(self, code)
+
+    # Failures
 
     def take_offline(self, error: StorageError | CorruptionError, *, level: int = logging.ERROR) -> None:
         """Stop serving this replica: its bytes are damaged or its disk is gone (I15).
@@ -346,43 +252,13 @@ class Partition:
             self._refusal = self.space.refusal
             self._went_offline()
 
-    def _reset_backlog(self, has_followers: bool) -> None:
-        if self.appender.uncommitted is not None:
-            self.appender.uncommitted.commit(INT64_MAX)
-        self.appender.uncommitted = (
-            Uncommitted(self._backlog, self.appender.bytes_in) if has_followers and self.mirror is None else None
-        )
-
-    def _leave_role(self, *, keep_commits: bool = False) -> None:
-        """The caller notifies the waiting fetches once the new role is set, because some look at it at once."""
-        self._reset_backlog(False)
-        if not keep_commits:
-            self.waiting_commits.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        self.follower_starts.clear()
-
-    # Checks
+    # Leading
 
     def check_leader(self, current_leader_epoch: LeaderEpoch) -> LeaderState:
         """The leader's state. Raises as `append_rules.check_leader`."""
         append_rules.check_leader(self.appender, current_leader_epoch)
         assert self.appender.leader is not None
         return self.appender.leader
-
-    def check_follower(self, current_leader_epoch: LeaderEpoch) -> None:
-        """Whether this replica, which does not lead, may serve a consumer (KIP-392).
-
-        Raises:
-            ApiError: KAFKA_STORAGE_ERROR, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH.
-        """
-        if self.offline is not None:
-            raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(self.offline))
-        if self.state is None or (self.mirror is not None and self.mirror.is_restoring):
-            # This node is not currently a replica, so its log is not kept up to date, or the topic is closed.
-            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        if current_leader_epoch != NO_EPOCH:
-            append_rules.check_epoch(self.appender, current_leader_epoch)
-
-    # Leading
 
     def append(
         self,
@@ -471,17 +347,7 @@ class Partition:
         if self.mirror is None or entry is None or entry.open_from < 0:
             return False
         self._check_append(NO_EPOCH, needs_isr=True, mirror=self.mirror)
-        marker = Marker(commits, max(entry.coordinator_epoch, 0))
-        self._append(
-            lambda: self.appender.append_marker(
-                marker,
-                producer_id=producer_id,
-                producer_epoch=max(entry.epoch, least_epoch),
-                leader_epoch=self.leader_epoch,
-                now_ms=now_ms,
-                is_stand_in=True,
-            )
-        )
+        self._append(lambda: append_stand_in_marker(self.log, producer_id, now_ms, least_epoch, commits))
         return True
 
     def _check_append(self, epoch: LeaderEpoch, *, needs_isr: bool, mirror: Mirror | None = None) -> None:
@@ -532,40 +398,6 @@ class Partition:
         if not state.counts_flushed:
             self._local_progress()
 
-    def on_replica_fetch(
-        self,
-        node_id: NodeId,
-        *,
-        fetch_offset: Offset,
-        flushed_offset: Offset,
-        broker_epoch: BrokerEpoch,
-        log_start_offset: Offset = NO_OFFSET,
-    ) -> None:
-        """A follower has everything from `log_start_offset` to `fetch_offset`, and below `flushed_offset` on its disk."""
-        leader = self.appender.leader
-        assert leader is not None
-        if self.follower_starts.by_node.get(node_id) != log_start_offset:
-            self.follower_starts.report(node_id, log_start_offset)
-        moved = leader.on_fetch(
-            node_id,
-            fetch_offset=fetch_offset,
-            counted_offset=flushed_offset if self.appender.counts_flushed else fetch_offset,
-            broker_epoch=broker_epoch,
-            now=self._now(),
-        )
-        if moved:
-            self.watermark_moved()
-        if len(leader.isr) < len(leader.replicas):
-            self._isr_may_change(self)
-
-    def on_replica_waits(self, node_id: NodeId, *, broker_epoch: BrokerEpoch) -> None:
-        """A follower repeats its fetch offset: it is alive but has made no progress."""
-        leader = self.appender.leader
-        assert leader is not None
-        leader.on_same_fetch(node_id, broker_epoch=broker_epoch, now=self._now())
-        if len(leader.isr) < len(leader.replicas):
-            self._isr_may_change(self)
-
     # Deleting records
 
     def raise_log_start(self, offset: Offset) -> bool:
@@ -584,14 +416,11 @@ class Partition:
     def low_watermark(self, counts: Callable[[NodeId], bool]) -> Offset:
         """The lowest log start reported by the followers that count; -1 until all have reported."""
         assert self.leader is not None
-        others = (each for each in self.leader.replicas if each != self._node_id and counts(each))
+        others = (each for each in self.leader.replicas if each != self.node_id and counts(each))
         starts = [self.follower_starts.by_node.get(each, NO_OFFSET) for each in others]
         return min([*starts, self.earliest_offset] if self.head.manifest else starts, default=self.earliest_offset)
 
-    def isr_refused(self, partition_epoch: PartitionEpoch) -> None:
-        """The controller rejected the proposed ISR. `partition_epoch` is its current epoch."""
-        if self.leader is not None and self.leader.on_isr_refused(partition_epoch=partition_epoch):
-            self.watermark_moved()
+    # Syncs and the high watermark
 
     def files_to_sync(self) -> tuple[list[File], Offset]:
         return self.log.files_to_sync()

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, cast
 
 from raftkafka.broker.partitions.disk_space import DiskSpace, Health
+from raftkafka.broker.partitions.fitness import should_step_back
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
@@ -61,7 +62,7 @@ class ReplicaTable:
         return [
             each.topic_partition
             for each in self._partitions.values()
-            if each.offline is not None or (each.space in troubled and each.should_step_back)
+            if each.offline is not None or (each.space in troubled and should_step_back(each))
         ]
 
     def get(self, key: TopicIdPartition) -> Partition | None:

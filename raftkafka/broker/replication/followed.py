@@ -19,6 +19,7 @@ from raftkafka.broker.fetch.throttle import ReplicaThrottle
 from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.disk_space import LOOK_S
+from raftkafka.broker.partitions.fitness import waits_for_disk
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.leader_connection import FETCH_GRACE_S
 from raftkafka.model.api.fetch import FetchPartition
@@ -160,7 +161,7 @@ class Followed:
                 self._end_problem(key)  # The cluster's health reports an offline replica.
             session.forget(key)
             return False
-        if partition.waits_for_disk:
+        if waits_for_disk(partition):
             self.await_space(partition)
             return False
         if partition.lacks_space:

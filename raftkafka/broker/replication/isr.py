@@ -166,7 +166,8 @@ class IsrProposer:
             _log.debug("%s: the controller refused the ISR with %s", partition, result.error_code.name)
             self._note_refusal(partition, result.error_code)
             # If the partition has changed meanwhile, the new image arrives through Raft and ends the proposal.
-            partition.isr_refused(result.partition_epoch)
+            if leader.on_isr_refused(partition_epoch=result.partition_epoch):
+                partition.watermark_moved()
             refused = True
             if leader.must_confirm_isr:
                 self.consider(partition)  # no fetch may come to repeat it

@@ -12,6 +12,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.followed import BEYOND_END
 from raftkafka.model.api.fetch import Fetch
+from raftkafka.model.ids import NO_OFFSET, BrokerEpoch, NodeId, Offset
 from raftkafka.model.slices import sliced_rows
 
 
@@ -29,11 +30,15 @@ def note_progress(replicas: ReplicaTable, session: FetchSession, request: Fetch)
 def note_idle(row: FetchRow, partition: Partition, request: Fetch) -> None:
     """Treat an unlisted partition as requested again: the follower is alive and at the same offset."""
     leader = partition.appender.leader
-    follower = None if leader is None else leader.follower(request.replica_id)
+    if leader is None:
+        return
+    follower = leader.follower(request.replica_id)
     if follower is None:
         return
     if follower.fetch_offset >= 0 and row.noted_epoch == partition.appender.leader_epoch:
-        partition.on_replica_waits(request.replica_id, broker_epoch=request.replica_epoch)
+        leader.on_same_fetch(request.replica_id, broker_epoch=request.replica_epoch, now=partition.now())
+        if len(leader.isr) < len(leader.replicas):
+            partition.isr_may_change(partition)
     else:
         # The follower may have learned of its replica before this node did. Its fetch offset was then not recorded, and
         # it will not resend it until records arrive.
@@ -57,10 +62,38 @@ def _note(row: FetchRow, partition: Partition, request: Fetch) -> None:
     if wanted.last_fetched_epoch != partition.appender.leader_epoch and diverging(partition, wanted) is not None:
         return
     row.noted_epoch = partition.appender.leader_epoch
-    partition.on_replica_fetch(
+    on_replica_fetch(
+        partition,
         request.replica_id,
         fetch_offset=wanted.fetch_offset,
         flushed_offset=wanted.flushed_offset,
         broker_epoch=request.replica_epoch,
         log_start_offset=wanted.log_start_offset,
     )
+
+
+def on_replica_fetch(
+    partition: Partition,
+    node_id: NodeId,
+    *,
+    fetch_offset: Offset,
+    flushed_offset: Offset,
+    broker_epoch: BrokerEpoch,
+    log_start_offset: Offset = NO_OFFSET,
+) -> None:
+    """A follower has everything from `log_start_offset` to `fetch_offset`, and below `flushed_offset` on its disk."""
+    leader = partition.appender.leader
+    assert leader is not None
+    if partition.follower_starts.by_node.get(node_id) != log_start_offset:
+        partition.follower_starts.report(node_id, log_start_offset)
+    moved = leader.on_fetch(
+        node_id,
+        fetch_offset=fetch_offset,
+        counted_offset=flushed_offset if partition.appender.counts_flushed else fetch_offset,
+        broker_epoch=broker_epoch,
+        now=partition.now(),
+    )
+    if moved:
+        partition.watermark_moved()
+    if len(leader.isr) < len(leader.replicas):
+        partition.isr_may_change(partition)

@@ -20,6 +20,7 @@ from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.partitions.fitness import is_damaged
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.fetcher import Fetchers
@@ -159,7 +160,7 @@ class Reconciler:
 
     def _is_damaged(self, key: TopicIdPartition) -> bool:
         held = self._replicas.get(key)
-        return isinstance(self.failed.get(key), CorruptionError) if held is None else held.is_damaged
+        return isinstance(self.failed.get(key), CorruptionError) if held is None else is_damaged(held)
 
     def _is_counted_on(self, key: TopicIdPartition) -> bool:
         state, own = self._store.image.partition(key), self._node_id

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.broker.handlers.offsets import OffsetsHandler
+from raftkafka.broker.partitions.roles import set_head
 from raftkafka.model.api.offsets import (
     EARLIEST,
     LATEST,
@@ -119,7 +120,7 @@ async def test_the_end_of_an_epoch_that_only_the_store_has_is_not_guessed(world,
     for node_id in (2, 1):
         world.set_leader(shared.topic_partition, node_id)
     downloaded = []
-    shared._set_head(Head(generation=1, manifest="m", end=3, last_epoch=1))
+    set_head(shared, Head(generation=1, manifest="m", end=3, last_epoch=1))
     shared.log.cleanup.advance_log_start(3)
     shared.remote = SimpleNamespace(epochs=lambda _: downloaded[0] if downloaded else None)
 

@@ -12,6 +12,7 @@ import pytest
 
 from raftkafka.broker.logs.journal_writer import journaled_logs_max
 from raftkafka.broker.logs.log_dirs import LogDirs
+from raftkafka.broker.partitions.fitness import is_damaged
 from raftkafka.model.errors import ErrorCode
 from raftkafka.storage.directory.state_format import STATE_FILES
 from raftkafka.storage.journal.layout import JOURNAL_FILE
@@ -84,7 +85,7 @@ async def test_a_replay_restores_a_segment_or_reports_that_it_cannot(world, part
     await start(world)
     await world.until(lambda: world.replicas.get(partitions[0].topic_partition))
     again = world.replicas.get(partitions[0].topic_partition)
-    assert (again.is_damaged, again.log.log_end_offset) == (is_short, 0 if is_short else 2)
+    assert (is_damaged(again), again.log.log_end_offset) == (is_short, 0 if is_short else 2)
 
 
 @pytest.mark.parametrize("harm", [Path.unlink, lambda path: os.truncate(path, 8_192)], ids=["removed", "shortened"])

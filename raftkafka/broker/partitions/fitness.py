@@ -1,0 +1,40 @@
+"""Decides whether a replica is fit to lead, to fetch and to stay in the ISR, given the state of its log and its disk.
+
+Layer 3. The node's heartbeats report the unfit replicas, and the controller then moves their duties to other replicas.
+"""
+
+from __future__ import annotations
+
+from raftkafka.broker.partitions.disk_space import Health
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.model.errors import CorruptionError
+
+
+def is_damaged(partition: Partition) -> bool:
+    """Whether acknowledged records may be lost: the log is corrupt, or a sync failed under a policy that
+    acknowledges before syncing.
+    """
+    if isinstance(partition.offline, CorruptionError):
+        return True
+    return partition.offline is not None and not partition.appender.counts_flushed
+
+
+def waits_for_disk(partition: Partition) -> bool:
+    """Whether the replica should neither lead nor fetch, because its disk hangs or is suspect (ADR 57)."""
+    health = partition.space.health
+    state = partition.state
+    if health is not Health.SUSPECT or state is None:
+        return health is Health.HUNG
+    # A suspicion removes no follower that keeps up, and never stops the writes or leaves them with one copy.
+    is_in_sync = partition.node_id in state.isr
+    if is_in_sync and partition.leader is None:
+        return False
+    others_in_sync = len(state.isr) - is_in_sync
+    return others_in_sync >= max(2, partition.min_insync_replicas)
+
+
+def should_step_back(partition: Partition) -> bool:
+    """True when the replica lacks space or waits for its disk, and is in an ISR that has other members."""
+    state = partition.state
+    is_unfit = partition.lacks_space or waits_for_disk(partition)
+    return is_unfit and state is not None and len(state.isr) > 1 and partition.node_id in state.isr
