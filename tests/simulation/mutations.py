@@ -24,6 +24,7 @@ from raftkafka.broker.membership.registration import Registration
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.purgatory import FetchWaiters
 from raftkafka.broker.produce.commits import Commits
+from raftkafka.broker.replication import progress
 from raftkafka.broker.replication.fetcher import LeaderFetcher
 from raftkafka.broker.replication.followed import Followed
 from raftkafka.client.producer.batch import Failed, PartitionQueue
@@ -73,9 +74,9 @@ def acknowledge_before_the_sync() -> Bug:
     @contextlib.contextmanager
     def both() -> Iterator[None]:
         def fetched(original: Any) -> Any:
-            def on_replica_fetch(self: Partition, node_id: Any, **given: Any) -> None:
+            def on_replica_fetch(partition: Partition, node_id: Any, **given: Any) -> None:
                 given["flushed_offset"] = given["fetch_offset"]
-                original(self, node_id, **given)
+                original(partition, node_id, **given)
 
             return on_replica_fetch
 
@@ -92,7 +93,7 @@ def acknowledge_before_the_sync() -> Bug:
         with (
             _replaced(Partition, "announce", lambda original: lambda self: original(self) or self._local_progress()),
             _replaced(append_rules, "advance_watermark", written),
-            _replaced(Partition, "on_replica_fetch", fetched),
+            _replaced(progress, "on_replica_fetch", fetched),
             _replaced(LeaderFetcher, "_synced", lambda _: _do_not_wait),
         ):
             yield

@@ -10,6 +10,7 @@ import pytest
 
 from raftkafka.broker.handlers.produce import ProduceHandler
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
+from raftkafka.broker.replication.progress import on_replica_fetch
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
@@ -32,7 +33,7 @@ async def shared(world, orders):
 
 
 def follower_has(world, partition, offset: int) -> None:
-    partition.on_replica_fetch(2, fetch_offset=offset, flushed_offset=offset, broker_epoch=world.epoch(2))
+    on_replica_fetch(partition, 2, fetch_offset=offset, flushed_offset=offset, broker_epoch=world.epoch(2))
 
 
 async def test_acks_1_is_answered_at_once_without_a_task(world, orders):

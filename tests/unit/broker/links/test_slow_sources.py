@@ -12,6 +12,7 @@ import pytest
 from raftkafka.broker.links.leader import standstill, stragglers
 from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.links.leader.link_copier import LinkCopier
+from raftkafka.broker.replication.progress import on_replica_fetch
 from raftkafka.client.source.connection import Options
 from raftkafka.client.source.fetching import SessionStream
 from raftkafka.client.source.logs import Logs
@@ -280,7 +281,7 @@ async def test_a_copy_that_waits_for_its_follower_says_so_and_follows_the_start_
     await link.follow((1, 2), waiting=topic)
     partition = link.copies["waiting"].partition
     await link.catches_up("waiting", within_s=1)
-    partition.on_replica_fetch(2, fetch_offset=10, flushed_offset=10, broker_epoch=link.world.epoch(2))
+    on_replica_fetch(partition, 2, fetch_offset=10, flushed_offset=10, broker_epoch=link.world.epoch(2))
     for _ in range(2):
         topic.end += 1
         await link.catches_up("waiting", within_s=1)

@@ -7,8 +7,9 @@ import dataclasses
 import pytest
 from crc32c import crc32c
 
+from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.logs.cleaner import LogCleaner, LoopWorkers
-from raftkafka.model.errors import StorageError
+from raftkafka.model.errors import DiskFullError, StorageError
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import stamp
 from raftkafka.storage.directory import checkpoint
@@ -153,3 +154,18 @@ async def test_a_sync_that_fails_takes_the_whole_directory_offline(compacting):
     assert isinstance(partition.offline, StorageError)
     assert isinstance(other.offline, StorageError)
     assert len(world.all_failed) == 1
+
+
+async def test_a_log_that_cannot_be_compacted_is_a_problem_until_it_can(compacting, monkeypatch):
+    async def refuse(**_):
+        raise DiskFullError("no space left")
+
+    partition = await compacting.leading("compacted", cleanup_policy="compact")
+    await fill(compacting, partition)
+    same_cleaner = cleaner(compacting)
+    with monkeypatch.context() as patch:
+        patch.setattr(partition.log.cleanup, "clean", refuse)
+        await same_cleaner.clean_all()
+    assert [str(each.key) for each in node_problems().current()] == ["compaction (compacted-0)"]
+    await same_cleaner.clean_all()
+    assert node_problems().current() == []

@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 
 from raftkafka.broker.jobs.housekeeping import Duty, Housekeeping
-from raftkafka.model.errors import StorageError
+from raftkafka.broker.jobs.problems import node_problems
+from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.model.errors import DiskFullError, StorageError
 
 
 async def test_each_duty_has_its_rhythm_and_survives_the_disk():
@@ -52,3 +54,24 @@ async def test_run_now_works_everything_off_and_never_twice_at_once():
     await once.run_now()
     assert done[2:] == ["a", "b"]
     await once.stop()
+
+
+async def test_a_storage_error_is_a_problem_only_while_it_recurs():
+    failures_left = 1
+
+    async def work() -> None:
+        nonlocal failures_left
+        if failures_left:
+            failures_left -= 1
+            raise DiskFullError("no space left")
+
+    housekeeping = Housekeeping([Duty(name=TaskKind.RETENTION, interval_s=100, work=work)])
+    housekeeping.start()
+    await asyncio.sleep(190)
+    assert node_problems().current() == []
+    failures_left = 1
+    await asyncio.sleep(50)
+    assert [each.causes for each in node_problems().current()] == [("no space left",)]
+    await asyncio.sleep(70)
+    assert node_problems().current() == []
+    await housekeeping.stop()

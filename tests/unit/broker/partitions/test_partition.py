@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import pytest
 
+from raftkafka.broker.replication.progress import on_replica_fetch
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 
 
@@ -33,7 +34,8 @@ async def flushed(world, partition) -> None:
 
 
 def fetched(world, partition, node: int, offset: int, flushed_offset: int | None = None) -> None:
-    partition.on_replica_fetch(
+    on_replica_fetch(
+        partition,
         node,
         fetch_offset=offset,
         flushed_offset=offset if flushed_offset is None else flushed_offset,

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.replication import reconciler
 from raftkafka.broker.replication.reconciler import LOGS_AT_ONCE, RETRY_MAX_S, RETRY_MIN_S
 from raftkafka.metadata.commands import LoseReplica
@@ -475,3 +476,15 @@ async def test_a_replica_taken_away_and_given_back_before_it_was_deleted_keeps_i
     await asyncio.sleep(1)
     assert world.replicas.get(key) is partition
     assert (partition.is_leader, partition.leader_id) == (False, 2)
+
+
+async def test_a_log_that_cannot_be_opened_is_a_problem_until_its_topic_is_deleted(world, logs):
+    world.run()
+    logs.failure = StorageError("permission denied")
+    key = world.create("mine", 1)
+    await asyncio.sleep(60)
+    [problem] = node_problems().current()
+    assert (problem.key.subject, problem.causes) == ("mine-0", ("permission denied",))
+    world.delete(key)
+    await asyncio.sleep(60)
+    assert node_problems().current() == []

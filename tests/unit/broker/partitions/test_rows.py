@@ -22,6 +22,7 @@ from raftkafka.broker.partitions.mirror_rules import write_refusal
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.produce.checked_rows import CheckedPartition
+from raftkafka.broker.replication.progress import on_replica_fetch
 from raftkafka.compiled import COMPILED
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.api.produce import Produce, ProducePartition
@@ -224,7 +225,7 @@ def change(rng, node):
         partition.waiting_fetches.join(node.watchers[-1], follower=rng.random() < 0.3)
     elif choice < 0.8 and leader is not None:
         offset = rng.randint(partition.high_watermark, log.log_end_offset)
-        partition.on_replica_fetch(2, fetch_offset=offset, flushed_offset=offset, broker_epoch=1)
+        on_replica_fetch(partition, 2, fetch_offset=offset, flushed_offset=offset, broker_epoch=1)
     else:
         node.to_flush.pop(partition.topic_partition.partition, None)
         files, end = partition.files_to_sync()

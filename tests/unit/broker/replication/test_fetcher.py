@@ -11,6 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.replication import answers, followed
 from raftkafka.broker.replication import leader_connection as link
@@ -721,3 +722,34 @@ async def test_a_truncation_to_the_log_start_keeps_the_producers_of_deleted_reco
     leader.rows[orders.topic_partition.topic_id] = lambda _: {"diverging_epoch": EpochEndOffset(epoch=0, end_offset=1)}
     await world.until(lambda: orders.log.log_end_offset == 1)
     assert list(orders.log.producers.entries) == [7]
+
+
+async def test_an_idle_follower_has_no_problem(orders):
+    await asyncio.sleep(60)
+    assert node_problems().current() == []
+
+
+@pytest.mark.parametrize("ending", ["answer", "deletion"])
+async def test_a_partition_that_the_leader_keeps_refusing_is_a_problem(world, leader, orders, ending):
+    leader.rows[orders.topic_partition.topic_id] = lambda _: {"error_code": ErrorCode.KAFKA_STORAGE_ERROR}
+    await asyncio.sleep(20)
+    assert node_problems().current() == []
+    await asyncio.sleep(30)
+    [problem] = node_problems().current()
+    assert str(problem.key) == "fetcher (orders-0)"
+    assert "KAFKA_STORAGE_ERROR" in problem.causes[0]
+    if ending == "answer":
+        leader.rows.clear()
+    else:
+        world.delete(orders.topic_partition)
+    await asyncio.sleep(3)
+    assert node_problems().current() == []
+
+
+async def test_a_leader_that_refuses_every_fetch_is_one_problem(leader, orders):
+    leader.whole = FetchResponse(error_code=ErrorCode.CLUSTER_AUTHORIZATION_FAILED, partitions=())
+    await asyncio.sleep(50)
+    assert [str(each.key) for each in node_problems().current()] == ["fetcher (node 2)"]
+    leader.whole = None
+    await asyncio.sleep(3)
+    assert node_problems().current() == []

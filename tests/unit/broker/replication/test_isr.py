@@ -7,8 +7,10 @@ import asyncio
 import pytest
 
 from raftkafka.broker.handlers.delete_records import delete_records_before
+from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.replication.isr import IsrProposer
+from raftkafka.broker.replication.progress import on_replica_fetch
 from raftkafka.metadata.decide import partitions
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
@@ -67,7 +69,7 @@ async def proposer(world, channel):
 
 def caught_up(world, partition, node: int) -> None:
     end = partition.log.log_end_offset
-    partition.on_replica_fetch(node, fetch_offset=end, flushed_offset=end, broker_epoch=world.epoch(node))
+    on_replica_fetch(partition, node, fetch_offset=end, flushed_offset=end, broker_epoch=world.epoch(node))
 
 
 async def test_a_follower_that_has_caught_up_joins(world, shared, proposer, channel):
@@ -215,8 +217,8 @@ async def test_a_follower_joins_only_once_it_has_dropped_deleted_records(world, 
     caught_up(world, shared, 2)
     delete_records_before(shared, 1)
     for start, isr in (0, (1, 2)), (1, (1, 2, 3)):
-        shared.on_replica_fetch(
-            3, fetch_offset=1, flushed_offset=1, broker_epoch=world.epoch(3), log_start_offset=start
+        on_replica_fetch(
+            shared, 3, fetch_offset=1, flushed_offset=1, broker_epoch=world.epoch(3), log_start_offset=start
         )
         proposer.consider(shared)
         await asyncio.sleep(0.01)
@@ -235,3 +237,21 @@ async def test_an_elr_that_the_controller_keeps_is_asked_about_once_and_blocks_n
     proposer.consider(shared)
     await world.until(lambda: 3 in leader.isr)
     assert [len(each.partitions[0].new_isr) for each in channel.asked] == [2, 3]
+
+
+async def test_a_proposal_that_is_always_refused_is_a_problem(world, shared, proposer):
+    async def fetch_for(seconds: int, broker_epoch: int) -> None:
+        for _ in range(seconds):
+            caught_up(world, shared, 2)
+            on_replica_fetch(shared, 3, fetch_offset=0, flushed_offset=0, broker_epoch=broker_epoch)
+            proposer.consider(shared)
+            await asyncio.sleep(1)
+
+    await fetch_for(20, world.epoch(3) - 1)
+    assert node_problems().current() == []
+    await fetch_for(20, world.epoch(3) - 1)
+    [problem] = node_problems().current()
+    assert str(problem.key) == "ISR proposals (shared-0)"
+    assert "INELIGIBLE_REPLICA" in problem.causes[0]
+    await fetch_for(1, world.epoch(3))
+    assert node_problems().current() == []
