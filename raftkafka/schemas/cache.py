@@ -11,6 +11,8 @@ _Value = TypeVar("_Value")
 
 
 class Cache(Generic[_Value]):
+    """Values by key. The caller estimates the size of each."""
+
     def __init__(self, max_bytes: int) -> None:
         self._free_bytes = max_bytes
         self._entries: OrderedDict[Hashable, tuple[_Value, int]] = OrderedDict()
@@ -27,4 +29,5 @@ class Cache(Generic[_Value]):
             self._entries[key] = value, size_bytes + _ENTRY_BYTES
             self._free_bytes -= size_bytes + _ENTRY_BYTES
         while self._free_bytes < 0 and len(self._entries) > 1:
-            self._free_bytes += self._entries.popitem(last=False)[1][1]
+            _, (_, dropped_bytes) = self._entries.popitem(last=False)
+            self._free_bytes += dropped_bytes

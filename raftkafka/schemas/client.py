@@ -20,6 +20,8 @@ Transport = Callable[[str, str, bytes], Awaitable[tuple[int, bytes]]]
 
 
 class RegistryClient:
+    """Sends JSON to a registry through a transport, and turns its refusals into errors."""
+
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
 
@@ -30,7 +32,8 @@ class RegistryClient:
             RegistryError: the registry has refused.
             RaftKafkaError: it cannot be reached; ApiError with UNSUPPORTED_VERSION if the cluster has none.
         """
-        status, content = await self._transport(method, target, b"" if body is None else compact(body).encode())
+        encoded = b"" if body is None else compact(body).encode()
+        status, content = await self._transport(method, target, encoded)
         with suppress(ValueError):
             if status < 300:
                 return decoded(content) if content else None
@@ -52,14 +55,19 @@ class RegistryClient:
             if size > SOURCE_MAX_CHARS or len(seen) > IMPORTS_MAX:
                 raise InvalidSchemaError("its references are too many or too large")
             for each in found.get("references", ()):
-                if (key := (each["name"], each["subject"], each["version"])) not in seen:
-                    seen.add(key)
-                    inner = visit(f"/subjects/{quote(key[1], '')}/versions/{key[2]}?deleted=true&")
-                    imports.append((key[0], (await create_task(inner))["schema"]))  # a task has its own stack
+                key = (each["name"], each["subject"], each["version"])
+                if key in seen:
+                    continue
+                seen.add(key)
+                path = f"/subjects/{quote(each['subject'], safe='')}/versions/{each['version']}"
+                # A task has its own stack, so a long chain of references cannot overflow it.
+                referred = await create_task(visit(f"{path}?deleted=true&"))
+                imports.append((each["name"], referred["schema"]))
             return found
 
         root = await visit(target)
-        return root.get("id", 0), Source(root.get("schemaType", "AVRO"), root["schema"], tuple(imports))
+        source = Source(type=root.get("schemaType", "AVRO"), text=root["schema"], imports=tuple(imports))
+        return root.get("id", 0), source
 
 
 def error_in(request: str, status: int, content: bytes) -> RegistryError:

@@ -42,7 +42,7 @@ _NAMES: Final = {str: "a string", int: "a 32-bit integer", bool: "true or false"
 
 
 def checked(value: Any, shape: Any, where: str) -> Any:
-    """A copy of `value` without nulls and unknown fields. Raises ValueError if it does not have the shape."""
+    """A copy of `value` without nulls and unknown fields. Raises ValueError if it does not have the shape. May pause."""
     kind = shape if isinstance(shape, type) else type(shape)
     # Confluent's server converts between scalars, and hand-written requests rely on that.
     if kind is str and isinstance(value, int | float):
@@ -62,13 +62,14 @@ def checked(value: Any, shape: Any, where: str) -> Any:
     fields = {}
     for entry, inner in shape.items():
         name = entry.removesuffix("!")
-        if value.get(name) is not None or name != entry:
+        is_required = name != entry
+        if is_required or value.get(name) is not None:
             fields[name] = checked(value.get(name), inner, f"{where}.{name}")
     return fields
 
 
 def decoded(text: str | bytes) -> Any:
-    """Parse strict JSON. Raises ValueError."""
+    """Parse strict JSON. Raises ValueError. May pause."""
     try:
         value = json.loads(text, parse_constant=_refuse)
         pause()
@@ -82,17 +83,31 @@ def decoded(text: str | bytes) -> Any:
 
 
 def measured(text: str) -> tuple[int, int]:
-    """The characters of JSON in its strings, and the others except whitespace. It is not parsed. Raises ValueError."""
-    inside = outside = depth = 0
-    is_in_string, rest = False, ""
+    """Count the characters of JSON in its strings, and the others except whitespace, without parsing it.
+
+    Raises ValueError. May pause.
+    """
+    inside = 0
+    outside = 0
+    depth = 0
+    is_in_string = False
+    rest = ""  # A backslash whose escaped character is in the next piece.
     for at in sliced(range(0, len(text), _PIECE)):
+        # Without escaped backslashes and quotes, every quote begins or ends a string.
         piece = (rest + text[at : at + _PIECE]).replace("\\\\", "__").replace('\\"', "__")
         rest = "\\" if piece.endswith("\\") else ""
         parts = piece.removesuffix(rest).split('"')
-        syntax = "".join(parts[is_in_string::2])
-        is_in_string ^= len(parts) % 2 == 0
-        inside, outside = inside + len(piece) - len(syntax), outside + sum(map(len, syntax.split()))
-        if (depth := depth + sum(map(syntax.count, "[{")) - sum(map(syntax.count, "]}"))) > _DEPTH_MAX:
+        first_outside = 1 if is_in_string else 0
+        syntax = "".join(parts[first_outside::2])
+        quotes = len(parts) - 1
+        if quotes % 2 == 1:
+            is_in_string = not is_in_string
+
+        inside += len(piece) - len(syntax)
+        outside += sum(map(len, syntax.split()))
+        depth += syntax.count("[") + syntax.count("{")
+        depth -= syntax.count("]") + syntax.count("}")
+        if depth > _DEPTH_MAX:
             raise ValueError("the JSON is nested too deeply")
     return inside, outside
 

@@ -39,20 +39,27 @@ class JsonField:
 
 
 def json_field(text: str) -> JsonField:
-    """Raises ValueError: it cannot be read."""
+    """Parse a condition. Raises ValueError if it cannot be read."""
     text = text.strip()
     root = _ROOT.match(text)
     position = root.end() if root else 0
     steps: list[str | int] = []
     while step := _STEP.match(text, position):
         name, index, quoted = step.groups()
-        if index != "*":
-            steps.append(name or (int(index) if index else quoted.replace('\\"', '"')))
+        if name is not None:
+            steps.append(name)
+        elif quoted is not None:
+            steps.append(quoted.replace('\\"', '"'))
+        elif index != "*":
+            steps.append(int(index))
         position = step.end()
     rest = text[position:].strip()
     if not steps or (rest and not rest.startswith("=")):
         raise ValueError("has to be like customer.id = 7, or customer.id for all that have it")
-    return JsonField(steps=tuple(steps), wanted=rest.removeprefix("=").removeprefix("=").strip() if rest else None)
+    if not rest:
+        return JsonField(steps=tuple(steps), wanted=None)
+    wanted = rest.removeprefix("=").removeprefix("=").strip()  # "==" means the same as "=".
+    return JsonField(steps=tuple(steps), wanted=wanted)
 
 
 def is_same_text(found: str, wanted: str) -> bool:
@@ -61,9 +68,11 @@ def is_same_text(found: str, wanted: str) -> bool:
 
 
 def _values(found: Any, steps: tuple[str | int, ...]) -> Iterator[Any]:
+    """The values that the steps lead to from `found`. May pause."""
     if not steps:
         yield found
-        yield from sliced(found) if isinstance(found, list) else ()
+        if isinstance(found, list):
+            yield from sliced(found)
         return
     step, *rest = steps
     if isinstance(step, str) and isinstance(found, list):

@@ -26,20 +26,41 @@ class Source(NamedTuple):
 
 
 class Parser:
+    """The sandbox, with a cache of its answers. A request that is decided again asks the same questions."""
+
     def __init__(self, sandbox: Sandbox) -> None:
         self._sandbox = sandbox
         self._answers: Cache[tuple[Any]] = Cache(ANSWERS_MAX_BYTES)
+        """Each answer is in a tuple, because None is an answer too."""
 
     async def ask(self, task: str, *arguments: object) -> Any:
         """Call a function of `formats.tasks`. Raises RegistryError: InvalidSchemaError for a bad schema."""
-        for source in (each for each in arguments if isinstance(each, Source)):
-            if len(source.text) + sum(len(name) + len(text) for name, text in source.imports) > SOURCE_MAX_CHARS:
-                raise LimitError(f"it has more than {SOURCE_MAX_CHARS} characters with its references")
-        request = encoded((task, arguments))
-        key = (sha256(request) if len(request) < 1 << 20 else await asyncio.to_thread(sha256, request)).digest()
-        del request
-        if (known := self._answers.get(key)) is None:
-            known = (answer := await self._sandbox.run(f"tasks:{task}", *arguments),)
-            texts = [text for each in answer for text in each] if isinstance(answer, list) else [answer]
-            self._answers.put(key, known, 2 * sum(map(sys.getsizeof, texts)))
-        return known[0]
+        for argument in arguments:
+            if isinstance(argument, Source):
+                _check_size(argument)
+        key = await _digest(encoded((task, arguments)))
+        known = self._answers.get(key)
+        if known is not None:
+            return known[0]
+        answer = await self._sandbox.run(f"tasks:{task}", *arguments)
+        self._answers.put(key, (answer,), _size_of(answer))
+        return answer
+
+
+def _check_size(source: Source) -> None:
+    imported = sum(len(name) + len(text) for name, text in source.imports)
+    if len(source.text) + imported > SOURCE_MAX_CHARS:
+        raise LimitError(f"it has more than {SOURCE_MAX_CHARS} characters with its references")
+
+
+async def _digest(request: bytes) -> bytes:
+    """A large request is hashed in a thread, so that it does not hold the event loop."""
+    if len(request) < 1 << 20:
+        return sha256(request).digest()
+    return (await asyncio.to_thread(sha256, request)).digest()
+
+
+def _size_of(answer: Any) -> int:
+    """An estimate of the memory of an answer, which is one value or a list of rows of texts."""
+    texts = [text for row in answer for text in row] if isinstance(answer, list) else [answer]
+    return 2 * sum(map(sys.getsizeof, texts))

@@ -22,6 +22,7 @@ _ROUTE: Final = re.compile(
     r"/(?P<list>subjects|schemas)|/subjects/(?P<subject>[^/]+)/versions(/(-?\d+|latest))?|/(config|mode)(/(?P<scope>[^/]+))?"
     r"|(?P<schema>/schemas/(ids/\d+|guids/[\w-]+))(?P<users>/versions|/subjects)?"
 )
+"""The paths that are passed on. The names of the groups tell which ACLs apply."""
 _QUERY: Final = {"subject", "subjectPrefix", "deleted", "latestOnly", "defaultToGlobal", "referenceFormat"}
 _GAP: Final = re.compile(r"[\s,]*")
 _PAGE: Final = 200
@@ -29,11 +30,17 @@ _DELETED: Final = {"deleted": "true"}
 
 
 class RemoteRegistry:
-    """The node has one login there, so it applies its own ACLs to the answers."""
+    """A read-only view of the registry at `schema.registry.url`.
+
+    The node has one login there, so it applies its own ACLs to the answers.
+    """
 
     def __init__(self, settings: Settings) -> None:
-        login, authority = settings.schema_registry_user_info, settings.schema_registry_truststore
-        self._http = http_transport(settings.schema_registry_url, user_info=login, ca_file=authority)
+        self._http = http_transport(
+            settings.schema_registry_url,
+            user_info=settings.schema_registry_user_info,
+            ca_file=settings.schema_registry_truststore,
+        )
         self._has_acls = settings.authorizer.enabled
 
     async def answer(self, request: AskRegistry, rights: SubjectRights) -> AskRegistryResponse:
@@ -47,45 +54,69 @@ class RemoteRegistry:
             return refusal(RegistryError(Code.FORWARDING_FAILED, "schema.registry.url is not a schema registry"))
 
     async def _read(self, target: str, rights: SubjectRights) -> bytes:
+        """Pass on a request, with only the known parameters, and return what the caller may see of the answer."""
         path, _, rest = target.partition("?")
         given = dict(parse_qsl(rest))
         query = {key: given[key] for key in sorted(given.keys() & _QUERY)}
-        if (route := _ROUTE.fullmatch(path)) is None:
+        paging = {key: given[key] for key in given.keys() & {"offset", "limit"}}
+        route = _ROUTE.fullmatch(path)
+        if route is None:
             raise RegistryError(Code.NOT_FOUND, "HTTP 404 Not Found")
         if not self._has_acls:
-            return await self._get(path, query | {key: given[key] for key in given.keys() & {"offset", "limit"}})
-        may_read = partial(rights.may, AclOperation.READ)
+            return await self._get(path, query | paging)
         if route["list"] or route["users"]:
-            first, count = int(given.get("offset", 0)), int(given.get("limit", -1))
-            may = may_read if path == "/schemas" else partial(rights.may, AclOperation.DESCRIBE)
-            rows = await self._permitted(path, query, may, first + count if count >= 0 else -1)
-            return f"[{','.join(rows[first:])}]".encode()
-        if not route["schema"]:
-            subject = unquote(route["subject"] or route["scope"] or "")
-            if route["subject"] or not rights.may(AclOperation.DESCRIBE_CONFIGS, subject):
-                _require(rights, subject)
+            return await self._read_list(path, query, paging, rights)
+        if route["schema"]:
+            return await self._read_schema(path, query, rights)
+
+        # The versions of a subject, or a config or mode.
+        subject = unquote(route["subject"] or route["scope"] or "")
+        if route["subject"] or not rights.may(AclOperation.DESCRIBE_CONFIGS, subject):
+            _require(rights, subject)
         content = await self._get(path, query)
-        found = json.loads(content)
-        owner = found.get("subject") if isinstance(found, dict) else None
-        if route["schema"] and not (owner and may_read(owner)):
-            # The answer names one subject at most, and any subject that has the schema will do.
-            if "guids" in path and owner:
-                version = await self._get(f"/subjects/{quote(owner, '')}/versions/{found['version']}", _DELETED)
-                path, query = f"/schemas/ids/{json.loads(version)['id']}", {"subject": owner}
-            if "guids" in path or not await self._permitted(f"{path}/versions", query | _DELETED, may_read, 1):
-                _require(rights, owner or query.get("subject", ""), is_denied=True)
-            return json.dumps({key: found[key] for key in found if key not in ("subject", "version")}).encode()
-        if owner:  # an alias leads to another subject
+        owner = _subject_in(json.loads(content))
+        if owner:  # An alias leads to another subject.
             _require(rights, owner)
         return content
 
+    async def _read_list(
+        self, path: str, query: dict[str, str], paging: dict[str, str], rights: SubjectRights
+    ) -> bytes:
+        """The caller's offset and limit count only the rows that it may see, so they are applied here."""
+        first = int(paging.get("offset", 0))
+        count = int(paging.get("limit", -1))
+        most = first + count if count >= 0 else -1
+        operation = AclOperation.READ if path == "/schemas" else AclOperation.DESCRIBE
+        rows = await self._permitted(path, query, partial(rights.may, operation), most)
+        return f"[{','.join(rows[first:])}]".encode()
+
+    async def _read_schema(self, path: str, query: dict[str, str], rights: SubjectRights) -> bytes:
+        """A schema by its id or guid. The caller must be allowed to read one of the subjects that have it."""
+        may_read = partial(rights.may, AclOperation.READ)
+        content = await self._get(path, query)
+        found = json.loads(content)
+        owner = _subject_in(found)
+        if owner and may_read(owner):
+            _require(rights, owner)
+            return content
+
+        # The answer names one subject at most. Only an id leads to the others.
+        if "guids" in path and owner:
+            version = await self._get(f"/subjects/{quote(owner, '')}/versions/{found['version']}", _DELETED)
+            path = f"/schemas/ids/{json.loads(version)['id']}"
+            query = {"subject": owner}
+        if "guids" in path or not await self._permitted(f"{path}/versions", query | _DELETED, may_read, 1):
+            _require(rights, owner or query.get("subject", ""), is_denied=True)
+        return json.dumps({key: found[key] for key in found if key not in ("subject", "version")}).encode()
+
     async def _permitted(self, path: str, query: dict[str, str], may: Callable[[str], bool], most: int) -> list[str]:
-        """The first rows of a list that the caller may see, as JSON."""
+        """The first `most` rows of a list that the caller may see, as JSON. With -1, all of them."""
         rows: list[str] = []
         seen: set[str] = set()
         size = 0
         while size <= 4 * ANSWER_BYTES_MAX:
-            page = await self._get(path, query | {"offset": str(before := len(seen)), "limit": str(_PAGE)})
+            offset = len(seen)
+            page = await self._get(path, query | {"offset": str(offset), "limit": str(_PAGE)})
             size += len(page)
             for text, row in _rows(page.decode().strip()):
                 await sleep(0)
@@ -93,7 +124,9 @@ class RemoteRegistry:
                 if len(rows) != most and text not in seen and may(subject):
                     rows.append(text)
                 seen.add(text)
-            if len(rows) == most or len(seen) != before + _PAGE:  # some registries ignore the paging
+            # Some registries ignore the paging, so only a page of exactly the limit can have a successor.
+            is_last_page = len(seen) != offset + _PAGE
+            if is_last_page or len(rows) == most:
                 return rows
         raise RegistryError(Code.FORWARDING_FAILED, "The list of the other registry is too long")
 
@@ -107,15 +140,32 @@ class RemoteRegistry:
         return content
 
 
+def _subject_in(answer: Any) -> Any:
+    if isinstance(answer, dict):
+        return answer.get("subject")
+    return None
+
+
 def _require(rights: SubjectRights, subject: str, *, is_denied: bool = False) -> None:
-    if not rights.admits(AclOperation.READ, subject.removeprefix(":.:")) or is_denied:
-        what = "every subject of this schema" if is_denied else f"subject '{subject}'" if subject else "the registry"
-        raise RegistryError(Code.FORBIDDEN, f"User '{rights.user}' is denied operation READ on {what}")
+    """Raise unless the caller may read the subject. With `is_denied`, always raise, and do not name the subject."""
+    is_admitted = rights.admits(AclOperation.READ, subject.removeprefix(":.:"))  # This audits a denial.
+    if is_admitted and not is_denied:
+        return
+    if is_denied:
+        what = "every subject of this schema"
+    elif subject:
+        what = f"subject '{subject}'"
+    else:
+        what = "the registry"
+    raise RegistryError(Code.FORBIDDEN, f"User '{rights.user}' is denied operation READ on {what}")
 
 
 def _rows(text: str) -> Iterator[tuple[str, Any]]:
     """The text and the value of each item of a JSON array. Parsing all at once would hold the event loop."""
     end = 1
-    while text[start := _GAP.match(text, end).end()] != "]":  # type: ignore[union-attr]
+    while True:
+        start = _GAP.match(text, end).end()  # type: ignore[union-attr]
+        if text[start] == "]":
+            return
         value, end = json.JSONDecoder().raw_decode(text, start)
         yield text[start:end], value

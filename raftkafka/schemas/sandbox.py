@@ -33,10 +33,11 @@ _LIBRARIES: Final = ("avro", "jsonschema", "referencing", "google.protobuf", "go
 _CRASHES: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGILL, signal.SIGTRAP)
 _PROGRAM: Final = "import sys; sys.path[:] = sys.argv[1:]; from raftkafka.schemas.worker import main; main()"
 _AGAIN: Final = object()
+"""The outcome of a slow task that was ended, and must start again in the slower lane."""
 
 
 class Sandbox:
-    """Starts at the first task. Call `stop` after the last one."""
+    """The child processes that run the tasks of `schemas.formats`. They start at the first task. Call `stop` after the last one."""
 
     def __init__(self) -> None:
         self._lanes: dict[int, _Lane] = {}  # by process id: a forked process has none of the threads
@@ -54,7 +55,8 @@ class Sandbox:
 
     async def stop(self) -> None:
         """End the child processes. Unfinished tasks fail."""
-        if lane := self._lanes.pop(os.getpid(), None):
+        lane = self._lanes.pop(os.getpid(), None)
+        if lane is not None:
             await asyncio.to_thread(lane.stop)
 
 
@@ -63,6 +65,7 @@ class _Lane:
 
     def __init__(self, slower: _Lane | None) -> None:
         self._slower = slower
+        """The lane that takes over a slow task if it keeps others waiting."""
         self._tasks: SimpleQueue[tuple[object, Future[Any]] | None] = SimpleQueue()
         self._thread = Thread(target=self._serve, name="raftkafka-sandbox", daemon=True)
         self._child: Popen[bytes] | None = None
@@ -85,6 +88,7 @@ class _Lane:
             self._slower.stop()
 
     def _serve(self) -> None:
+        """The lane's thread: answer the tasks in order, and end a child that has been idle for long."""
         while True:
             try:
                 task = self._tasks.get(timeout=IDLE_MAX_S if self._child else None)
@@ -113,13 +117,17 @@ class _Lane:
             command = [sys.executable, "-P", "-Wignore", "-c", _PROGRAM, *map(str, sys.path)]
             # In a session of its own, the child does not get the terminal's Ctrl-C.
             self._child = Popen(command, stdin=PIPE, stdout=PIPE, start_new_session=True)  # noqa: S603
-        if (child := self._child) is None or child.stdin is None or child.stdout is None:
+        child = self._child
+        if child is None or child.stdin is None or child.stdout is None:
             raise _failed("it was stopped")
         cpu_max_s = CPU_MAX_S * min(1 + len(request) / 500_000, 3)
         with suppress(EOFError), DefaultSelector() as pipes:
             frame = HEADER.pack(len(request), cpu_max_s) + request
             return self._exchange(frame, answer, pipes, child.stdin.fileno(), child.stdout.fileno())
-        if (status := child.wait()) == -signal.SIGPROF:
+
+        # The child has ended without an answer.
+        status = child.wait()
+        if status == -signal.SIGPROF:
             raise LimitError(f"it needs more than {cpu_max_s:.0f} s of processor time")
         if status != OUT_OF_MEMORY_STATUS and -status not in _CRASHES:
             raise _failed(f"its process ended with status {status}")
@@ -131,26 +139,39 @@ class _Lane:
     def _exchange(
         self, request: bytes, answer: Future[Any], pipes: BaseSelector, requests: int, answers: int
     ) -> object:
+        """Write a request to the pipe `requests`, and read its outcome from `answers`. Raises EOFError if the child ends."""
         os.set_blocking(requests, False)
         pipes.register(requests, EVENT_WRITE)
         pipes.register(answers, EVENT_READ)
-        unsent, received, is_slow, silence_s = memoryview(request), bytearray(), False, 0.0
-        while len(received) < HEADER.size or len(received) < HEADER.size + HEADER.unpack_from(received)[0]:
-            if self._is_stopped or silence_s > SILENCE_MAX_S:
-                raise _failed("it was stopped" if self._is_stopped else "its process does not answer")
+        unsent = memoryview(request)
+        received = bytearray()
+        is_slow = False
+        silence_s = 0.0
+        while not _is_whole(received):
+            if self._is_stopped:
+                raise _failed("it was stopped")
+            if silence_s > SILENCE_MAX_S:
+                raise _failed("its process does not answer")
             is_in_the_way = self._slower is not None and not self._tasks.empty()
             if is_slow and not received and (is_in_the_way or answer.cancelled()):
                 return _AGAIN
-            if not (ready := [key.fd for key, _ in pipes.select(_TICK_S)]):
+
+            ready = [key.fd for key, _ in pipes.select(_TICK_S)]
+            if not ready:
                 silence_s += _TICK_S  # no clock is read: a suspended machine loses one tick
             elif answers in ready:
-                if not (chunk := os.read(answers, 1 << 16)):
+                piece = os.read(answers, 1 << 16)
+                if not piece:
                     raise EOFError
-                if not received and chunk[0]:
-                    is_slow, chunk = True, chunk[1:]
-                received += chunk
-            elif not (unsent := unsent[os.write(requests, unsent) :]):
-                pipes.unregister(requests)
+                # A frame begins with a zero byte. Any other byte before it says that the task is slow.
+                if not received and piece[0] != 0:
+                    is_slow = True
+                    piece = piece[1:]
+                received += piece
+            else:
+                unsent = unsent[os.write(requests, unsent) :]
+                if not unsent:
+                    pipes.unregister(requests)
         return outcome_of(received[HEADER.size :])
 
     def _end_child(self) -> None:
@@ -160,13 +181,23 @@ class _Lane:
             self._child = None
 
 
+def _is_whole(frame: bytearray) -> bool:
+    if len(frame) < HEADER.size:
+        return False
+    length: int = HEADER.unpack_from(frame)[0]
+    return len(frame) >= HEADER.size + length
+
+
 def _failed(reason: object) -> RegistryError:
     return RegistryError(Code.FAILED, f"The schema parser failed: {reason}")
 
 
 def _settle(answer: Future[Any], outcome: Any) -> None:
     with suppress(InvalidStateError):  # the caller was cancelled
-        (answer.set_exception if isinstance(outcome, Exception) else answer.set_result)(outcome)
+        if isinstance(outcome, Exception):
+            answer.set_exception(outcome)
+        else:
+            answer.set_result(outcome)
 
 
 def require_libraries() -> None:

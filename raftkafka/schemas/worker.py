@@ -38,7 +38,9 @@ _PR_SET_PDEATHSIG: Final = 1
 
 
 def main() -> None:
-    nowhere, answers = os.open(os.devnull, os.O_WRONLY), os.fdopen(os.dup(1), "wb")
+    """Limit this process, and answer the requests on standard input until it ends."""
+    nowhere = os.open(os.devnull, os.O_WRONLY)
+    answers = os.fdopen(os.dup(1), "wb")  # What a library prints must not get among the answers.
     sys.setrecursionlimit(DEPTH_MAX)
     for kind, limit in ((resource.RLIMIT_CORE, 0), (resource.RLIMIT_AS, MEMORY_MAX_BYTES)):
         with suppress(ValueError, OSError):  # an inherited lower limit stays, and macOS may refuse
@@ -69,10 +71,12 @@ def main() -> None:
 
 
 def _answer(request: bytes) -> bytes:
+    """Run one task. Every failure becomes an answer, except a lack of memory, which ends the process."""
     try:
         task, arguments = _decoded(request)
         module, _, function = task.partition(":")
-        if len(answer := encoded([0, getattr(load(module), function)(*arguments)])) <= RESULT_MAX_BYTES:
+        answer = encoded([0, getattr(load(module), function)(*arguments)])
+        if len(answer) <= RESULT_MAX_BYTES:
             return answer
         failure: RegistryError = LimitError(f"its result is larger than {RESULT_MAX_BYTES >> 20} MiB")
     except RegistryError as error:
@@ -84,7 +88,8 @@ def _answer(request: bytes) -> bytes:
     except BaseException as error:  # noqa: BLE001 - the panic of a library in Rust is no Exception
         failure = InvalidSchemaError(f"{type(error).__name__}: {error}")
     message = str(failure)[:MESSAGE_MAX_CHARS].encode(errors="backslashreplace").decode()
-    return encoded([None if isinstance(failure, LimitError) else int(failure.code), message])
+    code = None if isinstance(failure, LimitError) else int(failure.code)
+    return encoded([code, message])
 
 
 def outcome_of(answer: bytearray) -> object:
@@ -93,9 +98,15 @@ def outcome_of(answer: bytearray) -> object:
         code, value = _decoded(answer)
     except cbor2.CBORDecodeError:
         return LimitError("its result is nested too deeply")
-    if code in (None, Code.INVALID_SCHEMA):
-        return (InvalidSchemaError if code else LimitError)(value.removeprefix(str(InvalidSchemaError(""))))
-    return RegistryError(Code(code), value) if code else value
+    if code == 0:
+        return value
+    if code not in (None, Code.INVALID_SCHEMA):
+        return RegistryError(Code(code), value)
+    # These errors put the prefix in front of their message again.
+    reason = value.removeprefix(str(InvalidSchemaError("")))
+    if code is None:
+        return LimitError(reason)
+    return InvalidSchemaError(reason)
 
 
 def encoded(value: object) -> bytes:

@@ -30,6 +30,8 @@ class Problem(NamedTuple):
 
 
 class Parsed(Protocol):
+    """A valid schema of any format, as the registry's tasks use it."""
+
     def text(self, *, normalize: bool) -> str:
         """The canonical text, which is stored and compared."""
 

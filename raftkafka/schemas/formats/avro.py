@@ -19,6 +19,8 @@ _NO_NAMESPACE: Final = "__none__"
 
 
 class _Checker(ReaderWriterCompatibilityChecker):
+    """The library's check of compatibility, made fast enough for large schemas."""
+
     def calculate_compatibility(self, reader: Any, writer: Any, location: list[str]) -> Any:
         """The library lists a problem once for each path to it, and builds `fields_dict` anew for each field."""
         if reader.type == writer.type == "record":
@@ -31,6 +33,8 @@ class _Checker(ReaderWriterCompatibilityChecker):
 
 
 class ParsedSchema(Parsed):
+    """A valid Avro schema with the types that it imports. The constructor raises ValueError."""
+
     def __init__(self, text: str, imports: Imports) -> None:
         self._types = Types()
         for source in dict.fromkeys(source for _, source in imports):
@@ -54,14 +58,17 @@ class ParsedSchema(Parsed):
 
     def check_new(self, *, defaults: bool) -> None:
         for name, definition in self._types.named.items():
-            for each in () if name in self._imported else (name, *definition.get("symbols", ())):
+            if name in self._imported:
+                continue
+            for each in (name, *definition.get("symbols", ())):
                 if not all(part.isascii() and part.isidentifier() for part in each.split(".")):
                     raise InvalidSchemaError(f"{each} is not a valid Avro name; validateNewSchemas=false allows it")
         if defaults:
             self._check_defaults()
 
     def _check_defaults(self) -> None:
-        if fields := self._types.invalid_defaults():
+        fields = self._types.invalid_defaults()
+        if fields:
             raise InvalidSchemaError(f"the default of field {fields[0]} does not match its type")
 
     def formatted(self, form: str) -> str | None:
@@ -89,7 +96,9 @@ class ParsedSchema(Parsed):
             return [self._for_library(each, defined) for each in node]
         if isinstance(node, dict):
             inner = {"array": "items", "map": "values"}.get(node["type"])
-            return {"type": node["type"], inner: self._for_library(node[inner], defined)} if inner else node["type"]
+            if inner is None:
+                return node["type"]
+            return {"type": node["type"], inner: self._for_library(node[inner], defined)}
         name = full_name(node, _NO_NAMESPACE)
         if node in defined:
             return name
@@ -99,7 +108,8 @@ class ParsedSchema(Parsed):
         result["name"] = name
         if definition["type"] == "enum":
             result["symbols"] = [_in_ascii(each) for each in result["symbols"]]
-            result |= {"default": _in_ascii(result["default"])} if "default" in result else {}
+            if "default" in result:
+                result["default"] = _in_ascii(result["default"])
         aliases = [full_name(each, node.rpartition(".")[0]) for each in definition.get("aliases", ())]
         result["aliases"] = [full_name(each, _NO_NAMESPACE) for each in aliases]
         if definition["type"] in ("record", "error"):

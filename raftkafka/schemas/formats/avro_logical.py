@@ -19,13 +19,17 @@ _EXACT: Final = Context(prec=2_000, traps=[Inexact, InvalidOperation])
 
 
 def logical_type(node: Json) -> str | None:
-    """None also if the annotation does not fit the type: Avro's specification says to ignore it then."""
-    name, kind, scale = str(node.get("logicalType")), node["type"], node.get("scale", 0)
+    """The name of a type's logical type. None also if that does not fit the type: Avro says to ignore it then."""
+    name = str(node.get("logicalType"))
+    kind = node["type"]
     if name == "decimal":
-        return name if kind in ("bytes", "fixed") and isinstance(scale, int) and 0 <= scale <= 1_000 else None
-    if name == "uuid":
-        return name if kind == "string" or node.get("size") == 16 else None
-    return name if kind in ("int", "long") and (name == "date" or name in _TIMES) else None
+        scale = node.get("scale", 0)
+        fits = kind in ("bytes", "fixed") and isinstance(scale, int) and 0 <= scale <= 1_000
+    elif name == "uuid":
+        fits = kind == "string" or node.get("size") == 16
+    else:
+        fits = kind in ("int", "long") and (name == "date" or name in _TIMES)
+    return name if fits else None
 
 
 def shown(name: str, node: Json, value: Any) -> str | None:
@@ -41,22 +45,19 @@ def shown(name: str, node: Json, value: Any) -> str | None:
             kind, _, unit = name.rpartition("-")
             seconds, fraction = divmod(value, 10 ** _DIGITS[unit])
             text = f"{(_EPOCH + timedelta(seconds=seconds)).isoformat()}.{fraction:0{_DIGITS[unit]}}"
-            if kind != "time":
-                return f'"{text}Z"' if kind == "timestamp" else f'"{text}"'
-            return f'"{text[11:]}"' if 0 <= seconds < 86_400 else None
+            if kind == "timestamp":
+                return f'"{text}Z"'
+            if kind == "local-timestamp":
+                return f'"{text}"'
+            if 0 <= seconds < 86_400:
+                return f'"{text.partition("T")[2]}"'
     return None
 
 
 def stored(name: str, node: Json, value: Any) -> Any:
     """The value in the JSON form of the underlying type. Raises ValueError."""
     if name == "decimal":
-        scale, precision = node.get("scale", 0), node.get("precision")
-        with suppress(ArithmeticError, ValueError):
-            number = Decimal(str(value)).quantize(Decimal(1).scaleb(-scale), context=_EXACT).scaleb(scale, _EXACT)
-            if not isinstance(precision, int) or number.adjusted() < precision:
-                size = node.get("size", int(number).bit_length() // 8 + 1)
-                return int(number).to_bytes(size, signed=True).decode("latin-1")
-        raise ValueError(f"expected a decimal with at most {precision} digits, {scale} of them after the point")
+        return _stored_decimal(node, value)
     if not isinstance(value, str):
         return value
     if name == "uuid":
@@ -64,9 +65,35 @@ def stored(name: str, node: Json, value: Any) -> Any:
         return value if node["type"] == "string" else identifier.bytes.decode("latin-1")
     if name == "date":
         return (date.fromisoformat(value) - _EPOCH.date()).days
+    return _stored_time(name, node, value)
+
+
+def _stored_decimal(node: Json, value: Any) -> str:
+    """The bytes of the unscaled number. A value that would have to be rounded is refused."""
+    scale = node.get("scale", 0)
+    precision = node.get("precision")
+    with suppress(ArithmeticError, ValueError):
+        exact = Decimal(str(value)).quantize(Decimal(1).scaleb(-scale), context=_EXACT)
+        unscaled = exact.scaleb(scale, _EXACT)
+        if not isinstance(precision, int) or unscaled.adjusted() < precision:
+            size = node.get("size", int(unscaled).bit_length() // 8 + 1)
+            return int(unscaled).to_bytes(size, signed=True).decode("latin-1")
+    raise ValueError(f"expected a decimal with at most {precision} digits, {scale} of them after the point")
+
+
+def _stored_time(name: str, node: Json, text: str) -> int:
+    """A time or a timestamp in the unit of its type. Only a timestamp has a zone, and no digit may be lost."""
     kind, _, unit = name.rpartition("-")
-    found = _MOMENT.fullmatch(f"1970-01-01T{value}" if kind == "time" else value)
-    if found is None or bool(found[3]) != (kind == "timestamp") or (found[2] or "")[_DIGITS[unit] :].strip("0"):
-        raise ValueError(f"expected a {name} such as {shown(name, node, 0)}")
-    moment = datetime.fromisoformat(found[1] + (found[3] or "Z"))
-    return int(moment.timestamp()) * 10 ** _DIGITS[unit] + int((found[2] or "").ljust(9, "0")[: _DIGITS[unit]])
+    digits = _DIGITS[unit]
+    if kind == "time":
+        text = f"1970-01-01T{text}"
+    found = _MOMENT.fullmatch(text)
+    if found is not None:
+        whole, fraction, zone = found.groups(default="")
+        has_right_zone = bool(zone) == (kind == "timestamp")
+        is_exact = not fraction[digits:].strip("0")
+        if has_right_zone and is_exact:
+            seconds = int(datetime.fromisoformat(whole + (zone or "Z")).timestamp())
+            units_per_second: int = 10**digits
+            return seconds * units_per_second + int(fraction.ljust(digits, "0")[:digits])
+    raise ValueError(f"expected a {name} such as {shown(name, node, 0)}")

@@ -11,6 +11,7 @@ from __future__ import annotations
 import json
 import math
 from array import array
+from collections.abc import Iterator
 from contextlib import suppress
 from decimal import Decimal
 from io import BytesIO
@@ -25,14 +26,19 @@ from raftkafka.schemas.formats.records import Allowance, shown_float
 
 _BITS: Final = {"int": 31, "long": 63}
 _DEFAULT: Final = "the default of "
+"""Begins the path of a value that comes from the schema, and not from the caller."""
 
 
 class Codec:
+    """Translates the records of one Avro schema. A node is a type as `Types` gives it: a name, a union or a dictionary."""
+
     def __init__(self, schema: Any, _message: None) -> None:
         types = Types()
-        self._named, self._root = types.named, types.read(schema.resolved())
+        self._named = types.named
+        self._root = types.read(schema.resolved())
 
     def read(self, body: bytes) -> str:
+        """The JSON of a record, which must use up all of its bytes."""
         stream = BytesIO(body)
         try:
             text = self._read(self._root, BinaryDecoder(stream), Allowance(len(body)))
@@ -40,19 +46,24 @@ class Codec:
             if stream.tell() == len(body) and not isinstance(error, ValueError | RecursionError):
                 raise ValueError("they end too early") from None
             raise
-        if left := len(body) - stream.tell():
+        left = len(body) - stream.tell()
+        if left:
             raise ValueError(f"{left} bytes are left after the value")
         return text
 
     def _read(self, node: Any, source: BinaryDecoder, allowance: Allowance) -> str:
+        """Read one value of the type `node`, and return its JSON."""
         items = []
-        if isinstance(branches := node, list):
-            node = _chosen(branches, index := source.read_long())
+        if isinstance(node, list):
+            branches = node
+            index = source.read_long()
+            node = _chosen(branches, index)
             if self._is_ambiguous(node, branches[:index]):
                 items.append(f'"@type":"{node}"')
         node = self._named[node] if isinstance(node, str) else node
         value: Any
-        match kind := node["type"]:
+        kind = node["type"]
+        match kind:
             case "string":
                 return encode_basestring(source.read_utf8())
             case "int" | "long":
@@ -70,22 +81,24 @@ class Codec:
             case "boolean":
                 return str(_chosen(["false", "true"], source.read(1)[0]))
             case "enum":
-                allowance.spend(len(symbol := _chosen(node["symbols"], source.read_long())))
+                symbol = _chosen(node["symbols"], source.read_long())
+                allowance.spend(len(symbol))
                 return f'"{symbol}"'
-            case "array" | "map":
-                while count := source.read_long():
-                    if count < 0:
-                        source.read_long()  # the size of the block
-                    allowance.spend(16 * abs(count))
-                    for _ in range(abs(count)):
-                        key = f"{encode_basestring(source.read_utf8())}:" if kind == "map" else ""
-                        items.append(key + self._read(node["values" if key else "items"], source, allowance))
-                return f"{{{','.join(items)}}}" if kind == "map" else f"[{','.join(items)}]"
+            case "array":
+                # A comprehension would take a frame of its own, and so halve the depth that can be read.
+                for _ in _entries(source, allowance):
+                    items.append(self._read(node["items"], source, allowance))  # noqa: PERF401
+                return f"[{','.join(items)}]"
+            case "map":
+                for _ in _entries(source, allowance):
+                    key = encode_basestring(source.read_utf8())
+                    items.append(f"{key}:{self._read(node['values'], source, allowance)}")
+                return f"{{{','.join(items)}}}"
+            case "fixed":
+                value = source.read(node["size"])
             case _:
-                value = source.read(node["size"]) if kind == "fixed" else source.read_bytes()
-        name = "logicalType" in node and avro_logical.logical_type(node)
-        text = avro_logical.shown(name, node, value) if name else None
-        return text or (str(value) if kind in _BITS else json.dumps(value.decode("latin-1")))
+                value = source.read_bytes()
+        return _shown(node, value)
 
     def _is_ambiguous(self, branch: Any, earlier: list[Any]) -> bool:
         """Whether the branch is a record whose fields would fit an earlier record too."""
@@ -100,21 +113,27 @@ class Codec:
         )
 
     def write(self, value: Any, node: Any = None, path: str = "$") -> bytes:
-        """A default is in Avro's JSON encoding, which has no logical types. Raises ValueError."""
+        """Encode a JSON value as the type `node`, by default the whole schema. Raises ValueError, which names the `path`.
+
+        A default is in Avro's JSON encoding, which has no logical types.
+        """
         node = self._root if node is None else node
         if isinstance(node, list):
             return self._union(value, node, path)
         node = self._named[node] if isinstance(node, str) else node
         kind = node["type"]
         if kind in ("record", "error") and isinstance(value, dict):
-            if unknown := value.keys() - {field["name"] for field in node["fields"]}:
+            unknown = value.keys() - {field["name"] for field in node["fields"]}
+            if unknown:
                 raise ValueError(f"{path}.{min(unknown)}: the schema has no such field")
             parts = []
             for field in node["fields"]:
                 name = field["name"]
                 if name not in value and "default" not in field:
                     raise ValueError(f"{path}.{name}: the field is missing and has no default")
-                where = f"{'' if name in value else _DEFAULT}{path}.{name}"
+                where = f"{path}.{name}"
+                if name not in value:
+                    where = _DEFAULT + where
                 parts.append(self.write(value.get(name, field.get("default")), field["type"], where))
             return b"".join(parts)
         if kind == "array" and isinstance(value, list):
@@ -126,14 +145,19 @@ class Codec:
             ]
         else:
             try:
-                if not path.startswith(_DEFAULT) and (name := avro_logical.logical_type(node)):
+                name = avro_logical.logical_type(node)
+                if name is not None and not path.startswith(_DEFAULT):
                     value = avro_logical.stored(name, node, value)
                 return _scalar(node, value)
             except ValueError as error:
                 raise ValueError(f"{path}: {error}") from None
-        return (_written("long", len(parts)) if parts else b"") + b"".join(parts) + b"\0"
+        # All entries form one block, and an empty block ends the array or map.
+        if not parts:
+            return b"\0"
+        return _written("long", len(parts)) + b"".join(parts) + b"\0"
 
     def _union(self, value: Any, branches: list[Any], path: str) -> bytes:
+        """Encode a value as the first branch of a union that accepts it."""
         names = [each if isinstance(each, str) else each["type"] for each in branches]
         # A whole number prefers the integer types, and a string prefers the type that keeps it as it is.
         order = sorted(range(len(names)), key=lambda at: names[at] in ("float", "double", "bytes"))
@@ -148,15 +172,40 @@ class Codec:
             try:
                 return _written("long", at) + self.write(each, branches[at], path)
             except ValueError as error:
-                reasons.append((each is not value, len(str(error).partition(": ")[0]), str(error)))
+                is_named = each is not value
+                failed_path = str(error).partition(": ")[0]
+                reasons.append((is_named, len(failed_path), str(error)))
         # The branch that was named, or that got furthest into the value, is probably the intended one.
         is_named, depth, reason = max(reasons, default=(False, 0, ""))
         is_telling = is_named or len(reasons) == 1 or depth > len(path)
         raise ValueError(reason if is_telling else f"{path}: expected {' or '.join(names)}")
 
 
+def _entries(source: BinaryDecoder, allowance: Allowance) -> Iterator[int]:
+    """Yield once for each entry of an array or a map, which the caller then reads. The entries come in counted blocks."""
+    while count := source.read_long():
+        if count < 0:
+            source.read_long()  # the size of the block
+        allowance.spend(16 * abs(count))
+        yield from range(abs(count))
+
+
+def _shown(node: Any, value: Any) -> str:
+    """The JSON of an integer or of bytes, by their logical type if they have one."""
+    if "logicalType" in node:
+        name = avro_logical.logical_type(node)
+        text = None if name is None else avro_logical.shown(name, node, value)
+        if text is not None:
+            return text
+    if node["type"] in _BITS:
+        return str(value)
+    return json.dumps(value.decode("latin-1"))
+
+
 def _scalar(node: Any, value: Any) -> bytes:
-    match kind := node["type"], value:
+    """Encode a value of a type that contains no other. Raises ValueError if it does not fit."""
+    kind = node["type"]
+    match kind, value:
         case "null", None:
             return b""
         case ("boolean", bool()) | ("string", str()):
@@ -168,7 +217,9 @@ def _scalar(node: Any, value: Any) -> bytes:
         case ("float" | "double", "NaN" | "Infinity" | "-Infinity"):
             return _written(kind, float(value))
         case "float" | "double", int() | float() | Decimal() if not isinstance(value, bool):
-            if math.isinf(rounded := array(kind[0], [float(Decimal(value))])[0]):
+            typecode = "f" if kind == "float" else "d"
+            [rounded] = array(typecode, [float(Decimal(value))])
+            if math.isinf(rounded):
                 raise ValueError(f"{value} is out of range for {kind}")
             return _written(kind, rounded)
         case "enum", _:
@@ -183,7 +234,8 @@ def _scalar(node: Any, value: Any) -> bytes:
 
 
 def _written(kind: str, value: object) -> bytes:
-    getattr(BinaryEncoder(stream := BytesIO()), f"write_{kind}")(value)
+    stream = BytesIO()
+    getattr(BinaryEncoder(stream), f"write_{kind}")(value)
     return stream.getvalue()
 
 

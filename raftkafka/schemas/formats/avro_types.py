@@ -28,7 +28,10 @@ _FIELD_KEYS: Final = ("name", "type", "doc", "default", "order", "aliases")
 
 
 def full_name(name: str, namespace: str) -> str:
-    return (name if "." in name else f"{namespace}.{name}").removeprefix(".")
+    """A name with a dot has a namespace of its own. A leading dot stands for no namespace."""
+    if "." not in name:
+        name = f"{namespace}.{name}"
+    return name.removeprefix(".")
 
 
 class Types:
@@ -43,11 +46,13 @@ class Types:
             return [self.read(each, namespace) for each in node]
         if isinstance(node, str):
             node = {"type": node}
-        if not isinstance(node, dict) or not isinstance(kind := node.get("type"), str):
+        if not isinstance(node, dict) or not isinstance(node.get("type"), str):
             raise ValueError(f"expected an Avro type, found {compact(node)[:100]}")
+        kind = node["type"]
         if kind in _PRIMITIVES:
             return node
-        if inner := _CONTAINERS.get(kind):
+        if kind in _CONTAINERS:
+            inner = _CONTAINERS[kind]
             if inner not in node:
                 raise ValueError(f'type {kind} needs "{inner}"')
             return node | {inner: self.read(node[inner], namespace)}
@@ -59,6 +64,7 @@ class Types:
         raise ValueError(f"type {kind!r} is not defined")
 
     def _define(self, node: Json, namespace: str) -> str:
+        """Check and remember a record, an enum or a fixed type, and return its full name."""
         kind = node["type"]
         head = checked(node, {"name!": str, "namespace": str, "aliases": [str]} | _NAMED[kind], kind)
         name = full_name(head["name"], head.get("namespace", namespace))
@@ -68,7 +74,7 @@ class Types:
             if not each.isidentifier():
                 raise ValueError(f"{each!r} is not a valid Avro name")
         definition = {key: value for key, value in (node | head).items() if value is not None and key != "namespace"}
-        self.named[name] = definition
+        self.named[name] = definition  # Before its fields, which may refer to it.
         if kind == "enum" and "default" in head and head["default"] not in head["symbols"]:
             raise ValueError(f"the default of enum {name} is not one of its symbols")
         for index, field in enumerate(head.get("fields", ())):
@@ -83,14 +89,17 @@ class Types:
         if isinstance(node, list):
             return [self.written(each, defined, sort=sort, namespace=namespace) for each in node]
         if isinstance(node, dict):
-            if inner := _CONTAINERS.get(node["type"]):
+            inner = _CONTAINERS.get(node["type"])
+            if inner is not None:
                 node = node | {inner: self.written(node[inner], defined, sort=sort, namespace=namespace)}
             return node["type"] if len(node) == 1 else _ordered(node, _TYPE_KEYS, sort=sort)
         space, _, name = node.rpartition(".")
         if node in defined:
             return name if space == namespace else node
         defined.add(node)
-        result = self.named[node] | {"name": name} | ({} if space == namespace else {"namespace": space})
+        result = self.named[node] | {"name": name}
+        if space != namespace:
+            result["namespace"] = space
         if result["type"] in ("record", "error"):
             fields = [
                 each | {"type": self.written(each["type"], defined, sort=sort, namespace=space)}
@@ -100,6 +109,7 @@ class Types:
         return _ordered(result, _TYPE_KEYS, sort=sort)
 
     def invalid_defaults(self) -> list[str]:
+        """The full names of the fields whose default does not match their type."""
         return [
             f"{name}.{field['name']}"
             for name, definition in self.named.items()
@@ -109,6 +119,7 @@ class Types:
         ]
 
     def _accepts(self, node: Any, value: Any) -> bool:
+        """Whether a default fits a resolved type."""
         if isinstance(node, list):
             return any(self._accepts(each, value) for each in node)
         node = self.named[node] if isinstance(node, str) else node
@@ -127,7 +138,9 @@ class Types:
 
 
 def _ordered(node: Json, first: tuple[str, ...], *, sort: bool) -> Json:
-    result = {key: node[key] for key in (*first, *(sorted(node) if sort else node)) if key in node}
+    """A copy that begins with the keys in `first`."""
+    others = sorted(node) if sort else list(node)
+    result = {key: node[key] for key in (*first, *others) if key in node}
     if sort and isinstance(result.get("aliases"), list):
         result["aliases"] = sorted(result["aliases"], key=str)
     return result

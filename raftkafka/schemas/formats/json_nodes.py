@@ -34,6 +34,8 @@ _IMPLIED_BY: Final = {
 
 @dataclass(slots=True, eq=False)
 class Node:
+    """One kind of constraint, with the nodes that it contains. Nodes are equal only if they are the same object."""
+
     kind: str
     """A JSON type, a combinator, "enum", "not", "any" or "never"."""
     keywords: Json = field(default_factory=dict)
@@ -49,7 +51,9 @@ class Node:
     @property
     def target(self) -> Node:
         """The node behind `$ref`s and combinators with one operand."""
-        return self.parts[0].target if len(self.parts) == 1 and self.kind != "not" else self
+        if len(self.parts) == 1 and self.kind != "not":
+            return self.parts[0].target
+        return self
 
     @property
     def has_default(self) -> bool:
@@ -61,31 +65,36 @@ _NEVER: Final = Node("never")
 
 
 class Graph:
-    """`specification` and `resolver` are objects of `referencing`, which does not export the resolver's type."""
+    """Builds the nodes of one schema, each subschema only once, so that recursive schemas end.
+
+    `specification` and `resolver` are objects of `referencing`, which does not export the resolver's type.
+    """
 
     def __init__(self, specification: Any) -> None:
         self._specification = specification
         self._nodes: dict[int, Node] = {}
 
     def node(self, schema: Any, resolver: Any) -> Node:
-        """`resolver` already has the base URI of `schema`."""
+        """The node of a schema or subschema. `resolver` already has its base URI. Raises ValueError."""
         if isinstance(schema, bool):
             return ANY if schema else _NEVER
         if id(schema) in self._nodes:
             return self._nodes[id(schema)]
-        node = self._nodes[id(schema)] = Node("allOf", schema)
+        node = Node("allOf", keywords=schema)
+        self._nodes[id(schema)] = node  # Before its parts, which may refer to it.
+
         parts: list[Node] = []
-        if (reference := schema.get("$ref")) is not None:
+        reference = schema.get("$ref")
+        if reference is not None:
             resolved = resolver.lookup(reference)
             parts.append(self.node(resolved.contents, resolved.resolver))
-        types = schema.get("type") or [
-            kind for kind, keys in _IMPLIED_BY.items() if schema.keys() & {*keys, *BOUNDS[kind]}
-        ]
+        types = _types_of(schema)
         if types:
-            typed = [self._typed(each, schema, resolver) for each in ([types] if isinstance(types, str) else types)]
-            parts.append(Node("anyOf", parts=typed))
-        if "const" in schema or "enum" in schema:
-            parts.append(Node("enum", {"enum": [schema["const"]] if "const" in schema else list(schema["enum"])}))
+            parts.append(Node("anyOf", parts=[self._typed(each, schema, resolver) for each in types]))
+        if "const" in schema:
+            parts.append(Node("enum", keywords={"enum": [schema["const"]]}))
+        elif "enum" in schema:
+            parts.append(Node("enum", keywords={"enum": list(schema["enum"])}))
         for kind in ("allOf", "anyOf", "oneOf", "not"):
             if kind in schema:
                 operands = [schema[kind]] if kind == "not" else {compact(each): each for each in schema[kind]}.values()
@@ -93,10 +102,7 @@ class Graph:
         node.parts = parts
         if not parts:
             node.kind = "any"
-        inner = node
-        while len(inner.parts) == 1 and inner.kind != "not":
-            if (inner := inner.parts[0]) is node:
-                raise ValueError("a $ref leads back to itself")
+        _check_not_circular(node)
         return node
 
     def _child(self, schema: Any, resolver: Any) -> Node:
@@ -105,9 +111,10 @@ class Graph:
         return self.node(schema, resolver)
 
     def _typed(self, kind: str, schema: Json, resolver: Any) -> Node:
+        """The constraints that a schema puts on the values of one JSON type."""
         if kind not in (*BOUNDS, "integer", "boolean", "null"):
             raise ValueError(f"{kind!r} is not a JSON type")
-        node = Node(kind, dict(schema))
+        node = Node(kind, keywords=dict(schema))
         for bound, exclusive in (("maximum", "exclusiveMaximum"), ("minimum", "exclusiveMinimum")):
             # In draft 4 the exclusive keyword is a flag on the bound.
             if isinstance(schema.get(exclusive), bool):
@@ -121,19 +128,46 @@ class Graph:
             node.patterns = {
                 name: self._child(each, resolver) for name, each in schema.get("patternProperties", {}).items()
             }
-            node.rest = self._child(
-                schema.get("additionalProperties", schema.get("unevaluatedProperties", True)), resolver
-            )
+            rest = _first_of(schema, "additionalProperties", "unevaluatedProperties")
+            node.rest = self._child(rest, resolver)
             for key in _DEPENDENCIES:
                 for name, each in schema.get(key, {}).items():
                     node.dependencies[name] = frozenset(each) if isinstance(each, list) else self._child(each, resolver)
         elif kind == "array":
             # Draft 2020-12 renamed both keywords of tuples.
-            first, rest = (
-                ("prefixItems", "items") if not isinstance(schema.get("items"), list) else ("items", "additionalItems")
-            )
-            node.members = {str(index): self._child(each, resolver) for index, each in enumerate(schema.get(first, ()))}
-            node.rest = self._child(
-                schema.get(rest, schema.get("additionalItems", schema.get("unevaluatedItems", True))), resolver
-            )
+            if isinstance(schema.get("items"), list):
+                items = schema["items"]
+                rest = _first_of(schema, "additionalItems", "unevaluatedItems")
+            else:
+                items = schema.get("prefixItems", ())
+                rest = _first_of(schema, "items", "additionalItems", "unevaluatedItems")
+            node.members = {str(index): self._child(each, resolver) for index, each in enumerate(items)}
+            node.rest = self._child(rest, resolver)
         return node
+
+
+def _types_of(schema: Json) -> Any:
+    """The declared types, or else those whose keywords the schema uses."""
+    declared = schema.get("type")
+    if not declared:
+        return [kind for kind, keys in _IMPLIED_BY.items() if schema.keys() & {*keys, *BOUNDS[kind]}]
+    if isinstance(declared, str):
+        return [declared]
+    return declared
+
+
+def _first_of(schema: Json, *keywords: str) -> Any:
+    """The subschema of the first keyword that is present. Without one, everything is allowed."""
+    for keyword in keywords:
+        if keyword in schema:
+            return schema[keyword]
+    return True
+
+
+def _check_not_circular(node: Node) -> None:
+    """`Node.target` must end."""
+    inner = node
+    while len(inner.parts) == 1 and inner.kind != "not":
+        inner = inner.parts[0]
+        if inner is node:
+            raise ValueError("a $ref leads back to itself")

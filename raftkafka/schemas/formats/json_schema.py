@@ -18,6 +18,8 @@ from raftkafka.schemas.formats.json_nodes import Graph
 
 
 class ParsedSchema(Parsed):
+    """A valid JSON Schema whose references all resolve. The constructor raises ValueError."""
+
     def __init__(self, text: str, imports: Imports) -> None:
         self._document = decoded(text)
         draft = _draft(self._document)
@@ -64,11 +66,13 @@ def _specification(draft: Any) -> Any:
 
 
 def _resource(document: Any) -> Resource[Any]:
+    """Check a document against the metaschema of its draft. Raises ValueError."""
     draft = _draft(document)
     # `check_schema` would also reject patterns that Python's `re` cannot compile, such as \p{L}.
     errors = draft(draft.META_SCHEMA).iter_errors(document)
     # Empty or repetitive lists, such as `"required": []` in draft 4, are common and harmless.
-    if error := best_match(each for each in errors if each.validator not in ("minItems", "uniqueItems")):
+    error = best_match(each for each in errors if each.validator not in ("minItems", "uniqueItems"))
+    if error:
         raise ValueError(f"{error.json_path}: {error.message}")
     resource: Resource[Any] = _specification(draft).create_resource(document)
     return resource

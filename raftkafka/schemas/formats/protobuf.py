@@ -53,7 +53,7 @@ _compiled: Final[Cache[bytes]] = Cache(16 << 20)
 
 
 class ParsedSchema(Parsed):
-    """`descriptor` is the schema's own file. `pool` holds it with its imports."""
+    """A valid Protobuf schema. `descriptor` is the schema's own file. `pool` holds it with its imports."""
 
     def __init__(self, text: str, imports: Imports) -> None:
         files: _Files = {}
@@ -120,13 +120,15 @@ def _add_well_known(names: Iterable[str], files: _Files) -> None:
 def _compile(source: str, imported: bytes) -> bytes:
     """Run protoc in this process. Its search path is the one file, so an import can name only a file of `imported`."""
     key = sha256(sha256(imported).digest() + source.encode()).digest()
-    if (compiled := _compiled.get(key)) is not None:
+    compiled = _compiled.get(key)
+    if compiled is not None:
         return compiled
     with ExitStack() as stack:
         try:
-            text, given, out, errors = (
-                stack.enter_context(_unnamed_file(each)) for each in (source.encode(), imported, b"", b"")
-            )
+            text = stack.enter_context(_unnamed_file(source.encode()))
+            given = stack.enter_context(_unnamed_file(imported))
+            out = stack.enter_context(_unnamed_file(b""))
+            errors = stack.enter_context(_unnamed_file(b""))
             # protoc reports errors only on descriptor 2.
             original = os.dup(2)
         except OSError as error:

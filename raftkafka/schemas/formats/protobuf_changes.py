@@ -48,18 +48,24 @@ class _Side:
     def kind(self, field: Field) -> str:
         if field.type_name not in self.types:
             return "scalar"
-        return "map" if self.types[field.type_name][1].options.map_entry else "message"
+        _, message = self.types[field.type_name]
+        return "map" if message.options.map_entry else "message"
 
     def has_label(self, field: Field) -> bool:
         return field.label != Field.LABEL_OPTIONAL or field.proto3_optional or self.file.syntax in ("", "proto2")
 
 
 class Comparison:
+    """One comparison of two schemas. Each is given as its own file, followed by its imports."""
+
     def __init__(self, writer: Sequence[FileDescriptorProto], reader: Sequence[FileDescriptorProto]) -> None:
-        self._writer, self._reader = _Side(writer), _Side(reader)
+        self._writer = _Side(writer)
+        self._reader = _Side(reader)
         self._compared: set[tuple[str, str]] = set()
+        """The pairs of message types that a field has led to. This ends recursion."""
 
     def problems(self) -> Iterator[Problem]:
+        """Compare each message of the writer's own file with the reader's message of that name."""
         if self._writer.file.package != self._reader.file.package:
             yield Problem("PACKAGE_CHANGED", "#/")
         for name, message in self._writer.own.items():
@@ -71,16 +77,18 @@ class Comparison:
                 yield Problem("MESSAGE_REMOVED", f"#/{name}")
 
     def _message(self, writer: DescriptorProto, reader: DescriptorProto, path: str) -> Iterator[Problem]:
-        written, read = ({field.number: field for field in each.field} for each in (writer, reader))
+        """Compare the fields of two messages by number, and then their oneofs."""
+        written = {field.number: field for field in writer.field}
+        read = {field.number: field for field in reader.field}
+        # The oneofs that the reader still has, by their name or by one of their fields.
         surviving = {oneof_of(writer, field) for field in writer.field if field.number in read}
         surviving |= {oneof_of(reader, field) for field in reader.field}
         for number, field in (written | read).items():
             if number in written and number in read:
                 yield from self._field(written[number], field, f"{path}/{number}")
             elif field.label == Field.LABEL_REQUIRED:
-                yield Problem(
-                    f"REQUIRED_FIELD_{'ADDED' if number in read else 'REMOVED'}", f"{path}/{number}", field.name
-                )
+                change = "ADDED" if number in read else "REMOVED"
+                yield Problem(f"REQUIRED_FIELD_{change}", f"{path}/{number}", field.name)
             elif number in written and oneof_of(writer, field) in surviving - {None}:
                 yield Problem("ONEOF_FIELD_REMOVED", f"{path}/{number}", field.name)
         # A oneof keeps only one of the fields that the writer may set together.
@@ -96,7 +104,9 @@ class Comparison:
                 yield Problem("FIELD_MOVED_TO_EXISTING_ONEOF", f"{path}/{oneof.name}")
 
     def _field(self, writer: Field, reader: Field, path: str) -> Iterator[Problem]:
-        kind, detail = self._reader.kind(reader), f"reader: {type_of(reader)}, writer: {type_of(writer)}"
+        """Compare two fields with the same number."""
+        kind = self._reader.kind(reader)
+        detail = f"reader: {type_of(reader)}, writer: {type_of(writer)}"
         if kind != self._writer.kind(writer):
             yield Problem("FIELD_KIND_CHANGED", path, detail)
         elif kind == "scalar":
@@ -108,6 +118,7 @@ class Comparison:
         else:
             name, written = self._writer.types[writer.type_name]
             read_name, read = self._reader.types[reader.type_name]
+            # `problems` compares the messages that both sides define in their own files.
             own = self._writer.own.get(name) == written and self._reader.own.get(name) == read
             if kind == "message" and name != read_name:
                 yield Problem("FIELD_NAMED_TYPE_CHANGED", path, detail)

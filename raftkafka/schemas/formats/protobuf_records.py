@@ -23,6 +23,8 @@ from raftkafka.schemas.formats.records import Allowance, shown_float
 
 
 class Codec:
+    """Translates the records of one Protobuf schema. A record begins with the path of indexes that selects its message."""
+
     def __init__(self, schema: Any, message: str | None) -> None:
         self._pool = schema.pool
         self._types: dict[tuple[int, ...], Any] = {}
@@ -37,6 +39,7 @@ class Codec:
                 f"The schema has no message {message or 'at all'}; it has: {', '.join(names.values())}",
             )
         self._path = min(matches, key=len)
+        """The message that `write` encodes: the outermost one with the given name, or else the first."""
 
     def _index(self, path: tuple[int, ...], messages: Any) -> None:
         for at, each in enumerate(messages):
@@ -45,9 +48,14 @@ class Codec:
                 self._index((*path, at), each.nested_types)
 
     def read(self, body: bytes) -> str:
-        source, found = BinaryDecoder(stream := BytesIO(body)), None
+        """The JSON of a record. Raises ValueError, or an error of the library."""
+        stream = BytesIO(body)
+        source = BinaryDecoder(stream)
+        found = None
         with suppress(Exception):
-            found = self._types[tuple(source.read_long() for _ in range(min(source.read_long(), 100))) or (0,)]
+            count = min(source.read_long(), 100)
+            path = tuple(source.read_long() for _ in range(count))
+            found = self._types[path or (0,)]  # An empty path is short for the first message.
         if found is None or body[0] & 1:  # an odd first byte is a negative count
             raise ValueError("their message indexes name no message")
         value = self._message(GetMessageClass(found).FromString(stream.read()), Allowance(len(body)))
@@ -67,11 +75,13 @@ class Codec:
         fields |= {f"[{each.full_name}]": (each, value) for each, value in message.ListFields() if each.is_extension}
         allowance.spend(sum(16 + len(name) for name in fields))
         shown = {name: self._value(field, value, allowance) for name, (field, value) in fields.items()}
-        if unknown := {each.field_number for each in UnknownFieldSet(message)}:  # type: ignore[attr-defined]
+        unknown = {each.field_number for each in UnknownFieldSet(message)}  # type: ignore[attr-defined]
+        if unknown:
             shown["@unknown_fields"] = sorted(unknown)
         return shown
 
     def _value(self, field: Any, value: Any, allowance: Allowance) -> Any:
+        """The JSON value of a field, or of one of its elements."""
         match value:
             case Message():
                 return self._message(value, allowance)
@@ -84,17 +94,21 @@ class Codec:
                 return shown_float(value, is_single=field.type == field.TYPE_FLOAT)
             case bytes():
                 return b64encode(value).decode()
-            case int() if field.enum_type is not None and (symbol := field.enum_type.values_by_number.get(value)):
+            case int() if field.enum_type is not None and value in field.enum_type.values_by_number:
+                symbol = field.enum_type.values_by_number[value]
                 allowance.spend(len(symbol.name))
                 return symbol.name
         return value
 
     def write(self, text: str) -> bytes:
+        """Encode a JSON document, after the path of its message."""
         message = GetMessageClass(self._types[self._path])()
         if not text.startswith("{") and message.DESCRIPTOR.file.package != "google.protobuf":
             raise ValueError("expected an object")  # the library takes an empty list or string for an empty message
         json_format.Parse(text, message, descriptor_pool=self._pool)
-        indexes = BinaryEncoder(stream := BytesIO())
-        for each in (0,) if self._path == (0,) else (len(self._path), *self._path):
+        stream = BytesIO()
+        indexes = BinaryEncoder(stream)
+        path = () if self._path == (0,) else self._path
+        for each in (len(path), *path):
             indexes.write_long(each)
         return stream.getvalue() + bytes(message.SerializeToString())

@@ -8,12 +8,21 @@ from __future__ import annotations
 import io
 import re
 from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 from google.protobuf import descriptor_pb2 as pb
 from google.protobuf import message_factory, text_encoding, text_format
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto as Field
 from google.protobuf.descriptor_pool import DescriptorPool
 from google.protobuf.message import Message
+
+
+class _Declaration(NamedTuple):
+    """A oneof, an extension or a plain field. Only the first two are blocks, so a plain field has an empty header."""
+
+    header: str
+    options: list[str]
+    fields: list[Field]
 
 
 def oneof_of(message: pb.DescriptorProto, field: Field) -> str | None:
@@ -37,19 +46,28 @@ class Printer:
         self._syntax = file.syntax or "proto2"
 
     def text(self) -> str:
+        """The whole file: syntax and package, imports, options, types, and services."""
         file = self._file
-        edition = pb.Edition.Name(file.edition).removeprefix("EDITION_")
-        head = [f'edition = "{edition}";' if self._syntax == "editions" else f'syntax = "{self._syntax}";']
+        if self._syntax == "editions":
+            edition = pb.Edition.Name(file.edition).removeprefix("EDITION_")
+            head = [f'edition = "{edition}";']
+        else:
+            head = [f'syntax = "{self._syntax}";']
         if file.package:
             head.append(f"package {file.package};")
-        imports = [
-            f"import {'public ' * (index in file.public_dependency)}{_quoted(name)};"
-            for index, name in enumerate(file.dependency)
-        ]
+
+        imports = []
+        for index, name in enumerate(file.dependency):
+            keyword = "import public" if index in file.public_dependency else "import"
+            imports.append(f"{keyword} {_quoted(name)};")
+        if self._normalize:
+            imports.sort()
+
+        # The top level of a file has the layout of a message's body.
         top = pb.DescriptorProto(nested_type=file.message_type, enum_type=file.enum_type, extension=file.extension)
         sections = [
             head,
-            sorted(imports) if self._normalize else imports,
+            imports,
             self._statements(file.options),
             self._body(top, f".{file.package}" if file.package else ""),
             *map(self._service, file.service),
@@ -57,21 +75,23 @@ class Printer:
         return "\n\n".join("\n".join(each) for each in sections if each) + "\n"
 
     def _body(self, message: pb.DescriptorProto, scope: str) -> list[str]:
+        """The lines between the braces of the message whose full name is `scope`."""
         nested = {f"{scope}.{each.name}": each for each in message.nested_type}
         groups = {each.type_name for each in (*message.field, *message.extension) if each.type == Field.TYPE_GROUP}
+        # The nested messages that a map or a group declares by itself.
         implicit = {name: each for name, each in nested.items() if each.options.map_entry or name in groups}
         waiting = list(nested)
         lines = self._statements(message.options) + self._reserved(message, end_excess=1)
 
         def declare(count: int) -> None:
+            """Print the next nested messages, so that an implicit one keeps its index."""
             for name in waiting[:count]:
                 if name not in implicit:
                     lines.extend(_block(f"message {nested[name].name}", self._body(nested[name], name)))
             del waiting[:count]
 
-        for header, options, fields in self._declarations(
-            message, sort=self._normalize and not groups, implicit=implicit
-        ):
+        declarations = self._declarations(message, sort=self._normalize and not groups, implicit=implicit)
+        for header, options, fields in declarations:
             for field in fields:
                 if field.type_name in implicit and field.type_name in waiting:
                     declare(waiting.index(field.type_name))
@@ -84,8 +104,8 @@ class Printer:
 
     def _declarations(
         self, message: pb.DescriptorProto, *, sort: bool, implicit: dict[str, pb.DescriptorProto]
-    ) -> list[tuple[str, list[str], list[Field]]]:
-        """The header, options and fields of each oneof and extension. A plain field has an empty header."""
+    ) -> list[_Declaration]:
+        """The fields of a message, grouped as they are printed. `sort` orders them by number."""
         fields = list(message.field)
         if sort:
             # Maps keep their relative order, because each one declares a message.
@@ -94,18 +114,26 @@ class Printer:
                 next(maps) if each.type_name in implicit else each
                 for each in sorted(fields, key=lambda each: each.number)
             ]
-        blocks: dict[str, tuple[str, list[str], list[Field]]] = {}
+        blocks: dict[str, _Declaration] = {}
         for field in fields:
-            if oneof := oneof_of(message, field):
+            oneof = oneof_of(message, field)
+            if not oneof:
+                blocks[field.name] = _Declaration(header="", options=[], fields=[field])
+                continue
+            if oneof not in blocks:
                 options = self._statements(message.oneof_decl[field.oneof_index].options)
-                blocks.setdefault(oneof, (f"oneof {oneof}", options, []))[2].append(field)
-            else:
-                blocks[field.name] = ("", [], [field])
-        return [*blocks.values(), *((f"extend {each.extendee}", [], [each]) for each in message.extension)]
+                blocks[oneof] = _Declaration(header=f"oneof {oneof}", options=options, fields=[])
+            blocks[oneof].fields.append(field)
+        extensions = [
+            _Declaration(header=f"extend {each.extendee}", options=[], fields=[each]) for each in message.extension
+        ]
+        return [*blocks.values(), *extensions]
 
     def _field(self, field: Field, declared: pb.DescriptorProto | None) -> list[str]:
+        """The lines of a field. `declared` is the message that it declares if it is a map or a group."""
         options = self._options(field.options)
-        if field.json_name not in ("", re.sub(r"_+(.?)", lambda found: found[1].upper(), field.name)):
+        default_json_name = re.sub(r"_+(.?)", lambda found: found[1].upper(), field.name)
+        if field.json_name not in ("", default_json_name):
             options.insert(0, f"json_name = {_quoted(field.json_name)}")
         if field.HasField("default_value"):
             # A descriptor holds the default of a bytes field in escaped form.
@@ -113,11 +141,8 @@ class Printer:
             options.insert(0, f"default = {literals.get(field.type, field.default_value)}")
         tail = f"= {field.number}{_bracketed(options)}"
         label = ""
-        if (
-            field.label == Field.LABEL_REPEATED
-            or field.proto3_optional
-            or (self._syntax == "proto2" and not field.HasField("oneof_index"))
-        ):
+        needs_label = self._syntax == "proto2" and not field.HasField("oneof_index")
+        if needs_label or field.label == Field.LABEL_REPEATED or field.proto3_optional:
             label = Field.Label.Name(field.label).removeprefix("LABEL_").lower() + " "
         if declared is None:
             return [f"{label}{type_of(field)} {field.name} {tail};"]
@@ -136,8 +161,8 @@ class Printer:
     def _service(self, service: pb.ServiceDescriptorProto) -> list[str]:
         lines = self._statements(service.options)
         for method in service.method:
-            request = "stream " * method.client_streaming + method.input_type
-            response = "stream " * method.server_streaming + method.output_type
+            request = _streamed(method.input_type, is_stream=method.client_streaming)
+            response = _streamed(method.output_type, is_stream=method.server_streaming)
             header = f"rpc {method.name} ({request}) returns ({response})"
             options = self._statements(method.options)
             lines += _block(header, options) if options else [f"{header};"]
@@ -147,13 +172,17 @@ class Printer:
         """The end of a range is exclusive in a message, and inclusive in an enum."""
         entries = [_range(each.start, each.end - end_excess) for each in owner.reserved_range]
         entries += [name if self._syntax == "editions" else _quoted(name) for name in owner.reserved_name]
-        return [f"reserved {each};" for each in (sorted(entries) if self._normalize else entries)]
+        if self._normalize:
+            entries.sort()
+        return [f"reserved {each};" for each in entries]
 
     def _statements(self, options: Message) -> list[str]:
         return [f"option {each};" for each in self._options(options)]
 
     def _options(self, options: Message) -> list[str]:
-        if not (serialized := options.SerializeToString()):
+        """Each option as `name = value`. A repeated option appears once for each of its values."""
+        serialized = options.SerializeToString()
+        if not serialized:
             return []
         try:
             # Only the schema's own pool knows its custom options.
@@ -163,7 +192,8 @@ class Printer:
         result = []
         for field, values in kind.FromString(serialized).ListFields():
             name = f"({field.full_name})" if field.is_extension else field.name
-            for value in [values] if isinstance(values, str | bytes | int | float | Message) else values:
+            is_single = isinstance(values, str | bytes | int | float | Message)
+            for value in [values] if is_single else values:
                 out = io.StringIO()
                 text_format.PrintFieldValue(field, value, out, as_utf8=True, as_one_line=True)
                 result.append(f"{name} = {out.getvalue().strip()}")
@@ -176,6 +206,10 @@ def _block(header: str, lines: Iterable[str]) -> list[str]:
 
 def _bracketed(options: Sequence[str]) -> str:
     return f" [{', '.join(options)}]" if options else ""
+
+
+def _streamed(type_name: str, *, is_stream: bool) -> str:
+    return f"stream {type_name}" if is_stream else type_name
 
 
 def _range(first: int, last: int) -> str:

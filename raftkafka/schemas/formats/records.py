@@ -27,8 +27,12 @@ def read(source: Sequence[Any] | None, bodies: list[bytes]) -> list[Any]:
     """For the first bodies, the format and the text, or a reason."""
     if source is None:
         return [plain(each) for each in bodies]
-    form = "json-schema" if source[0] == "JSON" else source[0].lower()
-    text = (lambda body: readable(body.decode("utf-8-sig"))) if source[0] == "JSON" else _codec(source).read
+    if source[0] == "JSON":
+        form = "json-schema"
+        text = _json_text
+    else:
+        form = source[0].lower()
+        text = _codec(source).read
     return _each(lambda body: (form, text(body)), bodies, f"The bytes do not fit their {form} schema: ")
 
 
@@ -48,7 +52,8 @@ def write(how: Sequence[Any], documents: list[bytes]) -> list[Any]:
         if source[0] != "JSON":
             return bytes(codec.write(value if source[0] == "AVRO" else text))
         text = readable(text)
-        if fault := import_module("jsonschema.exceptions").best_match(codec.iter_errors(json.loads(text))):
+        fault = import_module("jsonschema.exceptions").best_match(codec.iter_errors(json.loads(text)))
+        if fault:
             raise ValueError(f"{fault.json_path}: {fault.message}")
         return text.encode()
 
@@ -76,8 +81,16 @@ def shown_float(number: float, *, is_single: bool) -> float | str:
     """The number with the fewest digits that identify it. JSON has NaN and the infinities only as strings."""
     if not math.isfinite(number):
         return json.dumps(number)
-    shorter = (float(f"{number:.{digits}g}") for digits in (6, 7, 8, 9) if is_single)
-    return next((each for each in shorter if array("f", [each])[0] == number), number)
+    if is_single:
+        for digits in (6, 7, 8, 9):
+            shorter = float(f"{number:.{digits}g}")
+            if array("f", [shorter])[0] == number:
+                return shorter
+    return number
+
+
+def _json_text(body: bytes) -> str:
+    return readable(body.decode("utf-8-sig"))
 
 
 def _codec(source: Sequence[Any], message: str | None = None) -> Any:
@@ -85,7 +98,10 @@ def _codec(source: Sequence[Any], message: str | None = None) -> Any:
 
 
 def _each(translate: Callable[[bytes], Any], items: list[bytes], lead: str) -> list[Any]:
-    results, deadline, size = [], time.monotonic() + BATCH_S, 0
+    """Translate the first items. One that fails becomes a reason that begins with `lead`."""
+    results = []
+    deadline = time.monotonic() + BATCH_S
+    size = 0
     for item in items:
         try:
             results.append(translate(item))
@@ -94,13 +110,17 @@ def _each(translate: Callable[[bytes], Any], items: list[bytes], lead: str) -> l
         except Exception as error:  # noqa: BLE001 - the libraries raise errors of many types for bad input
             reason = " ".join(str(error).split())[:300] or type(error).__name__
             results.append(lead + reason.encode(errors="backslashreplace").decode())
-        size += len(results[-1][1]) if isinstance(results[-1], tuple) else 0
+        if isinstance(results[-1], tuple):
+            _, text = results[-1]
+            size += len(text)
         if size > BATCH_BYTES_MAX or time.monotonic() > deadline:
             break
     return results
 
 
 def _unique(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    if len(result := dict(pairs)) < len(pairs):
-        raise ValueError(f"field {Counter(name for name, _ in pairs).most_common(1)[0][0]} appears twice")
+    result = dict(pairs)
+    if len(result) < len(pairs):
+        [(repeated, _)] = Counter(name for name, _ in pairs).most_common(1)
+        raise ValueError(f"field {repeated} appears twice")
     return result
