@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
@@ -170,9 +169,12 @@ class HistoryFiles:
     async def save_all(self) -> None:
         for opened in self._dirs:
             if opened.space.refusal is None:
-                # The directory has reported the failure: it is now offline or full.
-                with suppress(StorageError):
+                try:
                     await self.save(opened)
+                except StorageError:
+                    # The directory has reported the failure. It may be full, or the node short of descriptors.
+                    if opened.failed is None:
+                        self._changed.set()
             if opened.space.refusal is not None and opened.failed is None:
                 self._changed.set()
 

@@ -121,7 +121,9 @@ class LogRemover:
             if opened.failed is None:
                 with suppress(StorageError), opened.using_device():
                     await run_long_step(opened.directory.finish_deletions)
-            self._history.settle(opened)
+            # A stray that could not be set aside must stay unproven, or the next pass would delete it.
+            if all(self._history.is_proven(opened, key) for key in opened.unfinished):
+                self._history.settle(opened)
         self._undeleted.end_pass()
 
     async def _delete_stray(self, opened: OpenLogDir, key: TopicIdPartition, topic: str) -> None:

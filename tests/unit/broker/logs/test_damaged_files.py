@@ -181,3 +181,20 @@ async def test_a_damaged_copy_gives_way_only_if_it_must_and_may(world, pair, mon
     pair[0].take_offline(CorruptionError("a flipped bit"))
     await world.logs.set_aside(pair[0].topic_partition, PartitionState(index=0, replicas=(1, 2, 3), isr=isr, leader=2))
     assert (root(world) / "orders-0.0-stray").exists() is is_kept
+
+
+async def test_an_unproven_stray_is_kept_even_if_the_first_attempt_to_set_it_aside_fails(world, pair, monkeypatch):
+    key, records = pair[0].topic_partition, segment_of(pair[0]).read_bytes()
+    await stop(world)
+    world.delete(key)
+    await start(world, run=False)
+    world.logs.history.load()  # no directory has a history file, so no log is proven
+
+    def full(*_):
+        raise DiskFullError("no space")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(LogDirectory, "set_aside", full)
+        await world.logs.delete_strays(world.store.image)
+    await world.logs.delete_strays(world.store.image)
+    assert [each.read_bytes() for each in root(world).glob("orders-0*-stray/*.log")] == [records]
