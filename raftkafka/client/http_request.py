@@ -1,7 +1,7 @@
 """Makes raftkafka's HTTP requests with the standard library, each within the limits that its caller names. Layer 3.
 
 Invariants: a request ends at its deadline, even if the server sends a byte now and then. No more of a response is read
-than its limit allows. An error quotes no header, no body and no URL, because these may hold secrets.
+than its limit allows. A failure is an OSError that quotes no header, body or URL, because these may hold secrets.
 
 urllib has only a timeout for each wait, and no limit on sizes. So `_Exchange` keeps a handle on the socket, which another
 thread shuts down at the deadline, and `_MeteredStream` counts the bytes below the HTTP parser.
@@ -28,10 +28,6 @@ from urllib.parse import urlsplit
 
 _PIECE_BYTES: Final = 256 << 10
 _TOO_LATE: Final = "no answer in time"
-
-
-class HttpError(OSError):
-    """A request has got no usable response. The text gives the reason, and holds no secret."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,9 +67,9 @@ class HttpResponse:
     body: bytes = field(repr=False)
 
     def successful_body(self) -> bytes:
-        """The body. Raises HttpError unless the status is 2xx."""
+        """The body. Raises OSError unless the status is 2xx."""
         if not 200 <= self.status < 300:
-            raise HttpError(f"HTTP Error {self.status}: {self.reason}")
+            raise OSError(f"HTTP Error {self.status}: {self.reason}")
         return self.body
 
 
@@ -85,7 +81,7 @@ def origin(scheme: str, host: str, port: int) -> str:
 
 
 def send(request: HttpRequest, limits: HttpLimits) -> HttpResponse:
-    """Make a request in this thread. Only the lookup of a host name can outlast the deadline. Raises HttpError."""
+    """Make a request in this thread. Only the lookup of a host name can outlast the deadline. Raises OSError."""
     exchange = _Exchange(request, limits)
     watchdog = threading.Timer(limits.total_s, exchange.abort)
     watchdog.daemon = True
@@ -98,7 +94,7 @@ def send(request: HttpRequest, limits: HttpLimits) -> HttpResponse:
 
 
 async def send_in_thread(request: HttpRequest, limits: HttpLimits, threads: Executor | None = None) -> HttpResponse:
-    """Make a request in one of `threads`, by default the event loop's. Raises HttpError.
+    """Make a request in one of `threads`, by default the event loop's. Raises OSError.
 
     The wait for a free thread counts towards the deadline. A cancelled call closes its connection.
     """
@@ -107,7 +103,7 @@ async def send_in_thread(request: HttpRequest, limits: HttpLimits, threads: Exec
         async with asyncio.timeout(limits.total_s):
             return await asyncio.get_running_loop().run_in_executor(threads, exchange.run)
     except TimeoutError:
-        raise HttpError(_TOO_LATE) from None
+        raise OSError(_TOO_LATE) from None
     finally:
         exchange.abort()
 
@@ -135,19 +131,19 @@ class _Exchange(urllib.request.AbstractHTTPHandler, urllib.request.BaseHandler):
         """A duplicate of the current socket. TLS replaces the original object, and urllib closes it early."""
 
     def run(self) -> HttpResponse:
-        """Block until the response has been read. Raises HttpError."""
+        """Block until the response has been read. Raises OSError."""
         try:
             response = self._read_response()
         except (OSError, ValueError, HTTPException) as error:
             if self._is_aborted:
-                raise HttpError(_TOO_LATE) from None
-            raise HttpError(_reason_of(error)) from None
+                raise OSError(_TOO_LATE) from None
+            raise OSError(_reason_of(error)) from None
         finally:
             self._keep_handle(None)
             del self.parent  # The opener and this handler form a cycle.
         if self._is_aborted:
             # A body without a length ends with its connection, so an aborted one looks complete.
-            raise HttpError(_TOO_LATE)
+            raise OSError(_TOO_LATE)
         return response
 
     def abort(self) -> None:
@@ -162,7 +158,7 @@ class _Exchange(urllib.request.AbstractHTTPHandler, urllib.request.BaseHandler):
         opener = _opener(self, is_direct=self._limits.is_direct)
         request = urllib.request.Request(self._request.url, self._request.body, method=self._request.method)  # noqa: S310
         if request.type not in ("http", "https"):
-            raise HttpError("the URL must begin with https:// or http://")
+            raise OSError("the URL must begin with https:// or http://")
         for name, value in self._request.headers:
             request.add_unredirected_header(name, value)
 
@@ -199,7 +195,7 @@ class _Exchange(urllib.request.AbstractHTTPHandler, urllib.request.BaseHandler):
                 return self._connect_to(socket.socket(family, kind, protocol), target)
             except OSError as error:
                 reason = _reason_of(error)
-        raise HttpError(reason)
+        raise OSError(reason)
 
     def _connect_to(self, connection: socket.socket, target: Any) -> socket.socket:
         try:
@@ -239,7 +235,7 @@ class _MeteredStream(io.RawIOBase):
         count = self._stream.readinto(buffer) or 0
         self._bytes_read += count
         if self._bytes_read > self._bytes_max:
-            raise HttpError(f"its answer has more than {self._bytes_max} bytes")
+            raise OSError(f"its answer has more than {self._bytes_max} bytes")
         return count
 
     def close(self) -> None:

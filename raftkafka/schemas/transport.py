@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import SplitResult, quote, unquote, urlsplit
 
-from raftkafka.client.http_request import HttpError, HttpLimits, HttpRequest, send_in_thread
+from raftkafka.client.http_request import HttpLimits, HttpRequest, send_in_thread
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.schemas.client import Transport
 from raftkafka.schemas.errors import Code, RegistryError
@@ -45,7 +45,7 @@ def http_transport(url: str, *, user_info: str = "", ca_file: Path | None = None
             )
             try:
                 response = await send_in_thread(request, limits, threads)
-            except HttpError as error:
+            except OSError as error:
                 reason = str(error)
             else:
                 is_redirect = response.status // 100 == 3

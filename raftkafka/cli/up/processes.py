@@ -148,14 +148,14 @@ def readiness(place: NodePlace) -> str:
 
 def readiness_at(host: str, http_port: int) -> str:
     """Like `readiness`, for a node at any address. HTTP proxies are not used."""
-    from raftkafka.client.http_request import HttpError, HttpLimits, HttpRequest, origin, send
+    from raftkafka.client.http_request import HttpLimits, HttpRequest, origin, send
 
     limits = HttpLimits(total_s=6.0, wait_s=2.0, response_bytes=64 << 10, first_bytes=1000)
     # Release 0.2.0 has only the second path, with the meaning of the first.
     for path in ("/health/serving", "/health/ready"):
         try:
             response = send(HttpRequest(url=origin("http", host, http_port) + path), limits)
-        except HttpError as error:
+        except OSError as error:
             return str(error)
         if response.status != HTTPStatus.NOT_FOUND:
             break

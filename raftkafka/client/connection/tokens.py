@@ -11,7 +11,7 @@ import ssl
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from raftkafka.client.http_request import HttpError, HttpLimits, HttpRequest, send_in_thread
+from raftkafka.client.http_request import HttpLimits, HttpRequest, send_in_thread
 from raftkafka.model.api.links import SourceTokens
 from raftkafka.model.errors import ConfigurationError
 
@@ -43,7 +43,7 @@ def token_provider_of(tokens: SourceTokens, context: ssl.SSLContext | None) -> C
         try:
             response = await send_in_thread(request, limits)
             return str(json.loads(response.successful_body())["access_token"])
-        except (HttpError, ValueError, KeyError, TypeError, RecursionError) as error:
+        except (OSError, ValueError, KeyError, TypeError, RecursionError) as error:
             raise ConfigurationError(f"no token from {_QUERY.sub('', tokens.url)}: {error}") from error
 
     return token

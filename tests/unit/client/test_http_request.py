@@ -19,7 +19,6 @@ from raftkafka.cli.up.processes import readiness_at
 from raftkafka.cli.up.status import _metrics_of
 from raftkafka.client.connection import tokens
 from raftkafka.client.http_request import (
-    HttpError,
     HttpLimits,
     HttpRequest,
     origin,
@@ -105,19 +104,19 @@ def tls(tmp_path):
 @pytest.mark.parametrize("has_tls", [False, True])
 def test_the_deadline_ends_a_response_that_drips(start, has_tls, tls):
     dripping = serving(start, drip=b"x", tls=tls.server if has_tls else None)
-    with dripping as server, pytest.raises(HttpError, match="no answer in time"):
+    with dripping as server, pytest.raises(OSError, match="no answer in time"):
         send(HttpRequest(url=server.url, tls=tls.client), replace(LIMITS, total_s=0.1))
 
 
 def test_the_deadline_covers_the_tunnel_of_a_proxy(monkeypatch):
     with serving(b"HTTP/1.1 200 ", drip=b"x") as proxy, serving(OK) as server:
         monkeypatch.setenv("https_proxy", proxy.url)
-        with pytest.raises(HttpError, match="no answer in time"):
+        with pytest.raises(OSError, match="no answer in time"):
             send(HttpRequest(url=server.url.replace("http", "https")), replace(INDIRECT, total_s=0.1))
 
 
 def test_a_silent_server_gets_only_the_shorter_wait():
-    with serving(OK, drip=b"") as server, pytest.raises(HttpError, match="no answer in time"):
+    with serving(OK, drip=b"") as server, pytest.raises(OSError, match="no answer in time"):
         send(HttpRequest(url=server.url), replace(LIMITS, total_s=3_600, wait_s=0.05))
 
 
@@ -144,7 +143,7 @@ async def test_a_cancelled_request_closes_its_connection():
     ids=["body", "headers", "chunks", "announced", "cut", "foreign"],
 )
 def test_a_large_or_broken_response_is_refused(response, reason):
-    with serving(response) as server, pytest.raises(HttpError, match=reason):
+    with serving(response) as server, pytest.raises(OSError, match=reason):
         send(HttpRequest(url=server.url), LIMITS)
 
 
@@ -157,10 +156,10 @@ def test_files_and_servers_are_not_confused(tmp_path):
     (tmp_path / "file").write_bytes(b"12345")
     url = (tmp_path / "file").as_uri()
     assert read_file_url(url, 3) == b"123"
-    with pytest.raises(HttpError, match="must begin with https"):
+    with pytest.raises(OSError, match="must begin with https"):
         send(HttpRequest(url=url), INDIRECT)
     with serving(redirect(url)) as server:
-        with pytest.raises(HttpError, match="302: the redirect cannot be followed"):
+        with pytest.raises(OSError, match="302: the redirect cannot be followed"):
             send(HttpRequest(url=server.url), INDIRECT)
         with pytest.raises(ValueError, match="must begin with file:"):
             read_file_url(server.url, 3)
@@ -176,9 +175,9 @@ def test_both_certificates_are_checked(tls, tmp_path):
     tls.server.verify_mode = ssl.CERT_REQUIRED
     tls.server.load_verify_locations(tmp_path / "ca.crt")
     with serving(OK, tls=tls.server) as server:
-        with pytest.raises(HttpError, match="CERTIFICATE_VERIFY_FAILED"):
+        with pytest.raises(OSError, match="CERTIFICATE_VERIFY_FAILED"):
             send(HttpRequest(url=server.url), LIMITS)
-        with pytest.raises(HttpError):
+        with pytest.raises(OSError):
             send(HttpRequest(url=server.url, tls=tls.client), LIMITS)
         tls.client.load_cert_chain(tmp_path / "own.pem")
         assert send(HttpRequest(url=server.url, tls=tls.client), LIMITS).status == 200
@@ -190,7 +189,7 @@ def test_errors_quote_no_secret():
             HttpRequest(url=server.url, headers=[("Authorization", "secret\nMore: 1")]),
             HttpRequest(url=f"{server.url}/?a secret"),
         ):
-            with pytest.raises(HttpError) as raised:
+            with pytest.raises(OSError) as raised:
                 send(request, LIMITS)
             assert "secret" not in f"{raised.value} {request}"
 
@@ -236,7 +235,7 @@ def test_key_sets_follow_proxies_and_redirects_within_their_limits(monkeypatch):
         assert read(server.url)
         assert len(server.requests) == 1
         other.response = keys.ljust(oauth.KEYS_MAX_BYTES + 1)
-        with pytest.raises(HttpError, match="more than"):
+        with pytest.raises(OSError, match="more than"):
             read(server.url)
 
 
