@@ -27,42 +27,61 @@ class Row(NamedTuple):
 
 
 def _row(name: str, parse: Parser, meaning: str) -> Row:
-    return Row(f"group.share.{name}", name.replace(".", "_"), parse, meaning)
+    """A key whose field has the name of the key, without the first two words."""
+    return Row(name, name.removeprefix("group.share.").replace(".", "_"), parse, meaning)
 
 
-def _with_bounds(name: str, parse: Parser, meaning: str) -> Iterator[Row]:
+def _with_bounds(name: str, lowest: str, highest: str, parse: Parser, meaning: str) -> Iterator[Row]:
+    """The key for the default of a group config, and the keys for its bounds."""
+    group_config = name.removeprefix("group.")
     yield _row(name, parse, meaning)
-    yield _row(f"min.{name}", parse, f"lowest value of the group config `share.{name}`")
-    yield _row(f"max.{name}", parse, f"highest value of the group config `share.{name}`")
+    yield _row(lowest, parse, f"lowest value of the group config `{group_config}`")
+    yield _row(highest, parse, f"highest value of the group config `{group_config}`")
 
 
 ROWS: Final = (
     *_with_bounds(
-        "record.lock.duration.ms",
+        "group.share.record.lock.duration.ms",
+        "group.share.min.record.lock.duration.ms",
+        "group.share.max.record.lock.duration.ms",
         integer(1),
         "how long a member of a share group holds a record before the record is delivered again",
     ),
     *_with_bounds(
-        "delivery.count.limit",
+        "group.share.delivery.count.limit",
+        "group.share.min.delivery.count.limit",
+        "group.share.max.delivery.count.limit",
         integer(1, DELIVERIES_MAX),
         "number of deliveries after which a share group gives up a record",
     ),
     *_with_bounds(
-        "partition.max.record.locks",
+        "group.share.partition.max.record.locks",
+        "group.share.min.partition.max.record.locks",
+        "group.share.max.partition.max.record.locks",
         integer(1, RECORD_LOCKS_MAX),
         "maximum number of delivered but unfinished records of a share group in one partition",
     ),
     *_with_bounds(
-        "session.timeout.ms", integer(1), "time without a heartbeat after which a member of a share group is removed"
+        "group.share.session.timeout.ms",
+        "group.share.min.session.timeout.ms",
+        "group.share.max.session.timeout.ms",
+        integer(1),
+        "time without a heartbeat after which a member of a share group is removed",
     ),
     *_with_bounds(
-        "heartbeat.interval.ms",
+        "group.share.heartbeat.interval.ms",
+        "group.share.min.heartbeat.interval.ms",
+        "group.share.max.heartbeat.interval.ms",
         integer(1),
         "interval between the heartbeats of a member of a share group; default: 500 ms to 5 s, by the client library "
         "and the number of members on the node",
     ),
-    _row("max.size", integer(1, MEMBERS_MAX), "maximum number of members in a share group"),
-    _row("max.share.sessions", integer(1), "maximum number of share group members that fetch from this broker"),
+    _row("group.share.max.size", integer(1, MEMBERS_MAX), "maximum number of members in a share group"),
+    _row(
+        "group.share.max.share.sessions",
+        integer(1),
+        "maximum number of share group members that fetch from this broker",
+    ),
     Row(
         "errors.deadletterqueue.topic.name.prefix",
         "dead_letter_prefix",

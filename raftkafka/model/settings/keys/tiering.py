@@ -1,4 +1,7 @@
-"""The keys for the object store, tiered storage and the backup. Layer 0. A message never quotes a URL, which may hold a secret."""
+"""The keys for the object store, tiered storage and the backup.
+
+Layer 0. A message never quotes a URL, which may hold a secret.
+"""
 
 from __future__ import annotations
 
@@ -17,8 +20,11 @@ ENABLE: Final = "remote.log.storage.system.enable"
 
 
 def _matching(pattern: str, form: str) -> Parser:
+    """A parser for text that is empty or matches `pattern`. Its error states `form`, and does not quote the text."""
+
     def parse(text: str) -> str:
-        if (text := text.strip()) and not re.fullmatch(pattern, text, re.ASCII):
+        text = text.strip()
+        if text and not re.fullmatch(pattern, text, re.ASCII):
             raise ValueError(f"must be {form}")
         return text
 
@@ -39,55 +45,104 @@ _TAKEOVER: Final = _matching("(adopt|keep):([0-9a-f]+|none)", "adopt:TOKEN or ke
 _RATE: Final = integer(1, INT64_MAX)
 
 
-def _ours(name: str, parse: Parser, meaning: str) -> Key:
-    return row(f"object.store.{name}", f"object_store.{name.replace('.', '_')}", parse, meaning, ours=True)
+def _ours(name: str, field: str, parse: Parser, meaning: str) -> Key:
+    """A key that Kafka does not have. `field` is a field of `ObjectStoreSettings`."""
+    return row(name, f"object_store.{field}", parse, meaning, ours=True)
 
 
 def _kafkas(name: str, target: str, parse: Parser, meaning: str) -> Key:
-    return replace(row(name, target if "." in target else f"object_store.{target}", parse, meaning), is_lenient=True)
+    """A key of Kafka. Earlier releases accepted any value for it, so an invalid one is only a warning."""
+    return replace(row(name, target, parse, meaning), is_lenient=True)
 
+
+_LOCAL_RETENTION: Final = "how much of a tiered topic stays on disk; -2: as its total retention"
+_COPY_LAG: Final = "how far uploads stay behind the log's end; -1: as the local retention"
 
 KEYS: Final = (
-    _ours("url", _URL, "the place for tiered topics and the backup: s3://, gs://, az:// or file://"),
-    _ours("endpoint", _ENDPOINT, "the URL of the service, if it is not Amazon's, Google's or Azure's own"),
-    _ours("region", _NAME, "the region of an S3 bucket"),
-    _ours("account", _NAME, "the storage account of an Azure container"),
-    _ours("access.key", _matching("[!-~]+", "ASCII without spaces"), "the id of an S3 key"),
-    _ours("secret.key", word, "S3's secret key, Google's JSON key, or Azure's key or SAS; unset: the platform's"),
-    _ours("secret.key.file", path, "file with the value of object.store.secret.key"),
-    _ours("ca.file", path, "PEM file with further authorities for the endpoint's certificate"),
-    _ours("cache.bytes", integer(1 << 20, INT64_MAX), "memory for the records that consumers read from the store"),
-    _ours("delete.delay.ms", integer(100, INT64_MAX), "how long an object stays after nothing refers to it any more"),
-    _ours("takeover", _TAKEOVER, "`adopt:TOKEN` takes over with that cluster's history, `keep:TOKEN` with this one's"),
-    *(
-        row(f"backup.{name}", f"object_store.backup_{name.replace('.', '_')}", parse, meaning, ours=True)
-        for name, parse, meaning in (
-            ("enable", boolean, "saves the cluster to the object store continuously"),
-            ("interval.ms", integer(100, 3_600_000), "time between two points of the backup"),
-            ("retention.ms", integer(1_000, INT64_MAX), "how long points are kept; the newest one always stays"),
-        )
+    # The store
+    _ours(
+        "object.store.url", "url", _URL, "the place for tiered topics and the backup: s3://, gs://, az:// or file://"
     ),
-    _kafkas(ENABLE, "system_enable", boolean, "false turns the store off"),
-    _kafkas("remote.log.manager.task.interval.ms", "task_interval_ms", MS, "interval of uploads and remote retention"),
-    _kafkas("remote.fetch.max.wait.ms", "fetch_max_wait_ms", MS, "how long a fetch waits for the store"),
-    _kafkas("remote.list.offsets.request.timeout.ms", "list_offsets_timeout_ms", MS, "how long a lookup waits for it"),
-    *(
-        _kafkas(f"log.{name}.{unit}", f"log.{name.replace('.', '_')}_{unit}", integer(low, INT64_MAX), meaning)
-        for name, low, meaning in (
-            ("local.retention", -2, "how much of a tiered topic stays on disk; -2: as its total retention"),
-            ("remote.copy.lag", -1, "how far uploads stay behind the log's end; -1: as the local retention"),
-        )
-        for unit in ("ms", "bytes")
+    _ours(
+        "object.store.endpoint",
+        "endpoint",
+        _ENDPOINT,
+        "the URL of the service, if it is not Amazon's, Google's or Azure's own",
     ),
-    *(
-        _kafkas(f"remote.log.manager.{way}.max.bytes.per.second", f"log.remote_{way}_bytes_per_s", _RATE, meaning)
-        for way, meaning in (("copy", "limit of a node's uploads"), ("fetch", "limit of a node's downloads"))
+    _ours("object.store.region", "region", _NAME, "the region of an S3 bucket"),
+    _ours("object.store.account", "account", _NAME, "the storage account of an Azure container"),
+    _ours("object.store.access.key", "access_key", _matching("[!-~]+", "ASCII without spaces"), "the id of an S3 key"),
+    _ours(
+        "object.store.secret.key",
+        "secret_key",
+        word,
+        "S3's secret key, Google's JSON key, or Azure's key or SAS; unset: the platform's",
+    ),
+    _ours("object.store.secret.key.file", "secret_key_file", path, "file with the value of object.store.secret.key"),
+    _ours("object.store.ca.file", "ca_file", path, "PEM file with further authorities for the endpoint's certificate"),
+    _ours(
+        "object.store.cache.bytes",
+        "cache_bytes",
+        integer(1 << 20, INT64_MAX),
+        "memory for the records that consumers read from the store",
+    ),
+    _ours(
+        "object.store.delete.delay.ms",
+        "delete_delay_ms",
+        integer(100, INT64_MAX),
+        "how long an object stays after nothing refers to it any more",
+    ),
+    _ours(
+        "object.store.takeover",
+        "takeover",
+        _TAKEOVER,
+        "`adopt:TOKEN` takes over with that cluster's history, `keep:TOKEN` with this one's",
+    ),
+    # The backup
+    _ours("backup.enable", "backup_enable", boolean, "saves the cluster to the object store continuously"),
+    _ours("backup.interval.ms", "backup_interval_ms", integer(100, 3_600_000), "time between two points of the backup"),
+    _ours(
+        "backup.retention.ms",
+        "backup_retention_ms",
+        integer(1_000, INT64_MAX),
+        "how long points are kept; the newest one always stays",
+    ),
+    # Tiered storage
+    _kafkas("remote.log.storage.system.enable", "object_store.system_enable", boolean, "false turns the store off"),
+    _kafkas(
+        "remote.log.manager.task.interval.ms",
+        "object_store.task_interval_ms",
+        MS,
+        "interval of uploads and remote retention",
+    ),
+    _kafkas("remote.fetch.max.wait.ms", "object_store.fetch_max_wait_ms", MS, "how long a fetch waits for the store"),
+    _kafkas(
+        "remote.list.offsets.request.timeout.ms",
+        "object_store.list_offsets_timeout_ms",
+        MS,
+        "how long a lookup waits for it",
+    ),
+    _kafkas("log.local.retention.ms", "log.local_retention_ms", integer(-2, INT64_MAX), _LOCAL_RETENTION),
+    _kafkas("log.local.retention.bytes", "log.local_retention_bytes", integer(-2, INT64_MAX), _LOCAL_RETENTION),
+    _kafkas("log.remote.copy.lag.ms", "log.remote_copy_lag_ms", integer(-1, INT64_MAX), _COPY_LAG),
+    _kafkas("log.remote.copy.lag.bytes", "log.remote_copy_lag_bytes", integer(-1, INT64_MAX), _COPY_LAG),
+    _kafkas(
+        "remote.log.manager.copy.max.bytes.per.second",
+        "log.remote_copy_bytes_per_s",
+        _RATE,
+        "limit of a node's uploads",
+    ),
+    _kafkas(
+        "remote.log.manager.fetch.max.bytes.per.second",
+        "log.remote_fetch_bytes_per_s",
+        _RATE,
+        "limit of a node's downloads",
     ),
 )
 
 
 def check(store: ObjectStoreSettings) -> None:
-    """Raises ConfigurationError for a store that a request has named."""
+    """Raise ConfigurationError for the first fault of a store that a request has named, and that no parser has seen."""
     for key, parse, text in (
         ("the URL", _URL, store.url),
         ("object.store.endpoint", _ENDPOINT, store.endpoint),
@@ -103,13 +158,18 @@ def check(store: ObjectStoreSettings) -> None:
 
 
 def faults(store: ObjectStoreSettings) -> Iterator[tuple[str, str]]:
-    """(key, message) pairs. With half of a key, the platform's credentials would apply unnoticed."""
-    key, secret = "object.store.access.key", "object.store.secret.key"
+    """The settings that contradict each other, as pairs of a key and a message."""
+    access = "object.store.access.key"
+    secret = "object.store.secret.key"  # noqa: S105 - the name of a setting
     if store.backup_enable and not store.is_enabled:
         yield "backup.enable", f"backup.enable: a backup needs {URL}, and {ENABLE} must not be false"
     if store.secret_key and store.secret_key_file:
         yield secret, f"{secret}: {secret}.file sets it too; remove one of them"
-    if store.url.startswith("s3:") and bool(store.access_key) != bool(store.secret_key or store.secret_key_file):
-        yield key, f"{key}: set it together with {secret} or {secret}.file, or neither for the platform's credentials"
+
+    has_secret = bool(store.secret_key or store.secret_key_file)
+    if store.url.startswith("s3:") and bool(store.access_key) != has_secret:
+        # With half of a key, the platform's credentials would apply unnoticed.
+        remedy = f"set it together with {secret} or {secret}.file, or neither for the platform's credentials"
+        yield access, f"{access}: {remedy}"
     if store.url.startswith(("gs:", "az:")) and store.access_key:
-        yield key, f"{key}: only S3 has one; Azure's account is object.store.account"
+        yield access, f"{access}: only S3 has one; Azure's account is object.store.account"

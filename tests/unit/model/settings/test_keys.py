@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from dataclasses import fields, replace
 from operator import attrgetter
+from pathlib import Path
 
 import pytest
 
 from raftkafka.metadata.group_configs import GROUP_CONFIGS
+from raftkafka.model.settings import keys
 from raftkafka.model.settings.kafka_keys import EXPLAINED, UNUSED, ZOOKEEPER_KEYS
 from raftkafka.model.settings.keys import BY_NAME, KEYS
 from raftkafka.model.settings.keys.key import Key
@@ -88,3 +90,8 @@ IN_THE_UNIT_OF_ITS_FIELD = [
 def test_defaults_pass_their_own_parser(key: Key) -> None:
     default = getattr(part_of(key), key.field)
     assert key.parse(str(default)) == default
+
+
+def test_a_search_for_the_name_of_a_key_finds_its_definition() -> None:
+    source = "".join(path.read_text() for path in Path(keys.__file__).parent.glob("*.py"))
+    assert [key.name for key in KEYS if f'"{key.name}"' not in source] == []
