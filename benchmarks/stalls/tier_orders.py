@@ -29,15 +29,15 @@ class TierOrders:
 
     async def round(self, topic: str | None = None) -> None:
         """Have the leaders apply retention and upload, and wait until they have done so."""
-        leaders = self._tiering.leaders
+        work = self._tiering.leader_work
 
         def visit() -> None:
             for partition in sliced(self._partitions()):
                 if topic in (None, partition.topic):
-                    leaders.visit(partition)
+                    work.queue(partition)
 
         await in_slices(visit)
-        while leaders._queue or leaders._busy:
+        while work._queue or work._busy:
             await asyncio.sleep(_POLL_S)
 
     async def claim(self) -> str | None:

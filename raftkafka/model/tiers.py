@@ -12,24 +12,29 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_EPOCH, NO_TIMESTAMP, LeaderEpoch, Offset, PartitionIndex, TopicId
 
 TIERED_CONFIG: Final = "remote.storage.enable"
+"""The topic config that makes a topic tiered."""
 
 
 @frozen
 class Head:
-    """The store has the records from `start` to `end`. Those below `start` are deleted, in both tiers.
-
-    `manifest` names the object that lists them, and is empty if there are none. `generation` rises whenever that name
-    changes. `start_epoch` and `last_epoch` are the leader epochs of the first and the last record, or -1 if unknown.
-    """
+    """What the metadata knows of one tiered partition: the object store has its records from `start` to `end`."""
 
     generation: Size = 0
+    """It rises whenever `manifest` changes. An upload builds the next generation, so of two uploads only one counts."""
     manifest: str = ""
+    """The name of the object that lists the partition's remote segments. It is empty if there are none."""
     start: Offset = Offset(0)
+    """The records below are deleted, in the store and on the disks."""
     end: Offset = Offset(0)
+    """The offset after the last uploaded record."""
     start_epoch: LeaderEpoch = NO_EPOCH
+    """The leader epoch of the first record, or -1 if it is unknown."""
     last_epoch: LeaderEpoch = NO_EPOCH
+    """The leader epoch of the last record, or -1 if it is unknown."""
     size_bytes: Size = 0
+    """The size of the remote segments when the manifest was written. A higher start lowers it only with the next one."""
     max_timestamp: AnyTime = NO_TIMESTAMP
+    """The largest timestamp in the manifest."""
 
 
 NO_HEAD: Final = Head()
@@ -49,14 +54,16 @@ class HeadChange:
 
 @frozen
 class Claim:
-    """The cluster's objects lie under `prefix`. Their object `owner` holds `token`, or `previous` until it is swapped.
+    """The cluster's proof that it owns its objects: a random token that both the metadata and the object `owner` have.
 
     Copies of a cluster's disks share the prefix, but only one of them learns the next token (O10).
     """
 
     prefix: str = ""
+    """The directory of the store that has the cluster's objects. It is empty until the first claim."""
     token: str = ""
     previous: str = ""
+    """The token before. The object `owner` has this one until the controller has swapped it."""
 
 
 NO_CLAIM: Final = Claim()

@@ -26,11 +26,16 @@ class BadObjectError(StoreError):
 
 
 class Versioned(NamedTuple):
+    """An object's bytes, and the version that they belong to."""
+
     content: bytes
     version: object
+    """It has a meaning only for `swap` of the same store."""
 
 
 class ObjectStore(Protocol):
+    """Named objects of bytes that all nodes share, in a bucket or a directory."""
+
     def describe(self, name: str) -> str:
         """The URL of an object, for messages."""
         ...
@@ -44,12 +49,13 @@ class ObjectStore(Protocol):
         ...
 
     async def get_versioned(self, name: str) -> Versioned | None:
-        """None if the object is missing."""
+        """The object with its version, for a later `swap`. None if it is missing."""
         ...
 
     async def swap(self, name: str, content: bytes, version: object) -> bool:
-        """Write the object if it still has `version`, or with None if it is still missing. False may also mean that a
-        repeated request has met its own first attempt.
+        """Write the object if it still has `version`, or with None if it is still missing. True if it was written.
+
+        False may also mean that a repeated request has met its own first attempt.
         """
         ...
 
@@ -58,11 +64,13 @@ class ObjectStore(Protocol):
         ...
 
     async def delete(self, names: Sequence[str]) -> None:
-        """Missing objects are no error."""
+        """Delete the objects. Missing ones are no error."""
         ...
 
     async def probe(self) -> None:
         """Try each kind of request. The error says which setting is probably wrong."""
         ...
 
-    def close(self) -> None: ...
+    def close(self) -> None:
+        """Release the store's threads and connections, without waiting. No call may follow."""
+        ...

@@ -26,14 +26,14 @@ async def test_it_keeps_the_contract_and_no_empty_directories(store, tmp_path):
 
 
 async def test_a_put_survives_a_delete_that_removes_its_new_directory(store, monkeypatch):
-    make, removed = directory._make, []
+    make, removed = directory._make_directory, []
 
     def make_and_lose(path):
         make(path)
         if path.name == "0" and not removed:
             removed.append(path.rmdir())
 
-    monkeypatch.setattr(directory, "_make", make_and_lose)
+    monkeypatch.setattr(directory, "_make_directory", make_and_lose)
     await store.put("t/0/a.index", b"x")
     assert removed
     assert await names_in(store, "t") == ["t/0/a.index"]

@@ -19,7 +19,7 @@ from benchmarks.stalls.row import Row, job
 from benchmarks.stalls.rows.records import values
 from benchmarks.stalls.scene import OBJECTS, PATIENCE_MS, Scene, until
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.tiering.upload import PAGE_CHUNKS
+from raftkafka.broker.tiering.upload import PAGE_SEGMENTS
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition
 from raftkafka.model.api.offsets import EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED, MAX_TIMESTAMP
 from raftkafka.model.api.tiers import AlterTiers
@@ -109,7 +109,9 @@ def _write_history(directory: Path, chunks: int, now_ms: int) -> Head:
         time_ms = now_ms if offset == chunks - 1 else 1
         (directory / (name := names.new_stem(1, getrandbits) + names.INDEX)).touch()
         entries.append(formats.Entry(name, offset, offset + 1, 100, time_ms, time_ms))
-    pages = [new(names.PAGE, entries[at : at + PAGE_CHUNKS], EpochHistory()) for at in range(0, chunks, PAGE_CHUNKS)]
+    pages = [
+        new(names.PAGE, entries[at : at + PAGE_SEGMENTS], EpochHistory()) for at in range(0, chunks, PAGE_SEGMENTS)
+    ]
     whole = new(names.MANIFEST, pages, EpochHistory([(0, 0)]))
     sizes = {"size_bytes": whole.size, "max_timestamp": whole.max_timestamp}
     return Head(generation=1, manifest=whole.name, end=chunks, start_epoch=0, last_epoch=0, **sizes)

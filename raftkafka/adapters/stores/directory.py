@@ -20,95 +20,105 @@ from raftkafka.ports.object_store import BadObjectError, Content, StoreError, Ve
 
 THREADS: Final = 8
 TIMEOUT_S: Final = 30.0
+"""A call fails after this long, although its thread may still be working."""
 CANCEL_S: Final = 1.0
 """A cancelled call waits this long for its thread, so that a node that has stopped writes no file."""
 PAGE_NAMES: Final = 1_000
+"""The names in one page of a listing."""
 LOCK: Final = ".lock"
-ATTEMPTS: Final = 5
+"""The file that is locked during a swap, by any node."""
+WRITE_ATTEMPTS: Final = 5
 NAME_SHOWN_CHARS: Final = 200
 
 _T = TypeVar("_T")
 
 
 class DirectoryStore:
+    """Objects as files below `root`, where an object's name is its path. Each method raises StoreError if the disk fails."""
+
     def __init__(self, root: Path) -> None:
         self._root = root
         self._threads = ThreadPool(THREADS, "store")
 
     def describe(self, name: str) -> str:
+        """The URL of an object, for messages."""
         return f"file://{self._root / name}"
 
-    def _path(self, name: str) -> Path:
-        """Names also come from the metadata and from other objects, so they may be wrong."""
-        if not _is_inside(name):
-            raise BadObjectError(f"the object {name[:NAME_SHOWN_CHARS]!r} cannot be in {self.describe('')}")
-        return self._root / name
-
-    async def _run(self, name: str, work: Callable[[Path], _T]) -> _T:
-        job = asyncio.get_running_loop().run_in_executor(self._threads, work, self._path(name))
-        try:
-            await asyncio.wait([job], timeout=TIMEOUT_S)
-            if not job.done():
-                raise TimeoutError
-            return job.result()
-        except OSError as error:
-            raise StoreError(f"{self.describe(name)}: {error.strerror or 'no answer in time'}") from None
-        except asyncio.CancelledError:
-            await asyncio.wait([job], timeout=CANCEL_S)
-            raise
-        finally:
-            job.cancel()
-
     async def put(self, name: str, content: Content) -> None:
-        await self._run(name, lambda path: _write(path, content))
+        """Write a whole object durably. Readers see all of it or nothing."""
+        await self._in_thread(name, lambda path: _write(path, content))
 
     async def get(self, name: str, span: range | None = None) -> Content:
-        content = await self._run(name, lambda path: _read(path, span))
+        """The object, or those of the bytes in `span` that it has. Raises BadObjectError if it is missing."""
+        content = await self._in_thread(name, lambda path: _read(path, span))
         if content is None:
             raise BadObjectError(f"the object {self.describe(name)} is missing")
         return content
 
     async def get_versioned(self, name: str) -> Versioned | None:
-        content = await self._run(name, _read)
-        return None if content is None else Versioned(content, content)
+        """The object, or None if it is missing. A file has no version, so its content serves as one."""
+        content = await self._in_thread(name, _read)
+        if content is None:
+            return None
+        return Versioned(content=content, version=content)
 
     async def swap(self, name: str, content: bytes, version: object) -> bool:
-        def swap(path: Path) -> bool:
-            _make(self._root)
+        """Write the object if it still has `version`, or with None if it is still missing. False otherwise."""
+
+        def swap_under_lock(path: Path) -> bool:
+            _make_directory(self._root)
             with (self._root / LOCK).open("a") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX)
-                if is_current := _read(path) == version:
-                    _write(path, content)
-                return is_current
+                if _read(path) != version:
+                    return False
+                _write(path, content)
+                return True
 
-        return await self._run(name, swap)
+        return await self._in_thread(name, swap_under_lock)
 
     async def list(self, directory: str) -> AsyncIterator[Sequence[str]]:
-        files, directories = await self._run(directory, _entries)
-        for at in range(0, len(files), PAGE_NAMES):
-            yield [f"{directory}/{each}" for each in files[at : at + PAGE_NAMES]]
-        for each in directories:
-            async for page in self.list(f"{directory}/{each}"):
+        """The names of all objects below `directory`, in pages. A directory that is missing has none."""
+        files, subdirectories = await self._in_thread(directory, _files_and_directories)
+        for first in range(0, len(files), PAGE_NAMES):
+            yield [f"{directory}/{each}" for each in files[first : first + PAGE_NAMES]]
+        for subdirectory in subdirectories:
+            async for page in self.list(f"{directory}/{subdirectory}"):
                 yield page
 
     async def delete(self, names: Sequence[str]) -> None:
-        names = list(filter(_is_inside, names))  # the others are missing
-
-        def delete(root: Path) -> None:
-            for name in names:
-                (root / name).unlink(missing_ok=True)
-            for directory in {Path(name).parent for name in names}:
-                with suppress(OSError):
-                    for each in (directory, *directory.parents)[:-1]:
-                        (root / each).rmdir()
-
-        await self._run("", delete)
+        """Delete the objects, and the directories that become empty. Missing objects are no error."""
+        inside = [name for name in names if _is_inside(name)]  # The others count as missing.
+        await self._in_thread("", lambda root: _delete(root, inside))
 
     async def probe(self) -> None:
+        """Try each kind of request."""
         await probe(self)
 
     def close(self) -> None:
+        """Cancel the calls that have not begun, without waiting for the others."""
         self._threads.shutdown(wait=False, cancel_futures=True)
+
+    def _path(self, name: str) -> Path:
+        """The file of an object. Names also come from the metadata and from other objects, so they may be wrong."""
+        if not _is_inside(name):
+            raise BadObjectError(f"the object {name[:NAME_SHOWN_CHARS]!r} cannot be in {self.describe('')}")
+        return self._root / name
+
+    async def _in_thread(self, name: str, work: Callable[[Path], _T]) -> _T:
+        """Call `work` with the path of `name` in one of the store's threads, within the timeout. Raises StoreError."""
+        call = asyncio.get_running_loop().run_in_executor(self._threads, work, self._path(name))
+        try:
+            await asyncio.wait([call], timeout=TIMEOUT_S)
+            if not call.done():
+                raise TimeoutError  # It is an OSError without `strerror`.
+            return call.result()
+        except OSError as error:
+            raise StoreError(f"{self.describe(name)}: {error.strerror or 'no answer in time'}") from None
+        except asyncio.CancelledError:
+            await asyncio.wait([call], timeout=CANCEL_S)
+            raise
+        finally:
+            call.cancel()
 
 
 def _is_inside(name: str) -> bool:
@@ -116,52 +126,79 @@ def _is_inside(name: str) -> bool:
     return "\0" not in name and not name.startswith("/") and ".." not in name.split("/")
 
 
-def _entries(path: Path) -> tuple[list[str], list[str]]:
-    """The names of the files, and of the directories."""
-    found: tuple[list[str], list[str]] = [], []
+def _files_and_directories(path: Path) -> tuple[list[str], list[str]]:
+    """The names of the files in a directory, and of its subdirectories."""
+    files: list[str] = []
+    directories: list[str] = []
     with suppress(FileNotFoundError), os.scandir(path) as entries:
-        for each in entries:
-            found[each.is_dir()].append(each.name)
-    return found
+        for entry in entries:
+            if entry.is_dir():
+                directories.append(entry.name)
+            else:
+                files.append(entry.name)
+    return files, directories
 
 
 def _read(path: Path, span: range | None = None) -> bytes | None:
-    with suppress(FileNotFoundError), path.open("rb", buffering=0) as file:
-        return file.readall() if span is None else os.pread(file.fileno(), len(span), span.start)
-    return None
+    """A file, or its bytes in `span`. None if it is missing."""
+    try:
+        with path.open("rb", buffering=0) as file:
+            if span is None:
+                return file.readall()
+            return os.pread(file.fileno(), len(span), span.start)
+    except FileNotFoundError:
+        return None
 
 
 def _write(path: Path, content: Content) -> None:
-    """A delete removes empty directories, also one that was just made for this object."""
-    for _ in range(ATTEMPTS - 1):
+    """Write a file, in several attempts. A deletion removes empty directories, also one that was just made for this file."""
+    for _ in range(WRITE_ATTEMPTS - 1):
         with suppress(FileNotFoundError, FileExistsError):
-            return _write_once(path, content)
-    return _write_once(path, content)
+            _write_once(path, content)
+            return
+    _write_once(path, content)
 
 
 def _write_once(path: Path, content: Content) -> None:
-    """The temporary name has the object's stem, so a sweep removes what a crash has left."""
-    _make(path.parent)
+    """Write and sync a temporary file, and rename it."""
+    _make_directory(path.parent)
+    # The name differs from the object's only in its suffix, so garbage collection removes what a crash has left.
     unfinished = path.with_suffix(f".tmp{secrets.token_hex(4)}")
     try:
-        with open(unfinished, "xb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+        with open(unfinished, "xb", opener=_open_private) as file:
             file.write(content)
             file.flush()
             os.fsync(file.fileno())
         unfinished.replace(path)
     finally:
         unfinished.unlink(missing_ok=True)
-    _sync(path.parent)
+    _sync_directory(path.parent)
 
 
-def _make(directory: Path) -> None:
+def _open_private(name: str, flags: int) -> int:
+    """Objects have records, so only the node's user may read them."""
+    return os.open(name, flags, 0o600)
+
+
+def _delete(root: Path, names: Sequence[str]) -> None:
+    for name in names:
+        (root / name).unlink(missing_ok=True)
+    for directory in {Path(name).parent for name in names}:
+        below_root = (directory, *directory.parents)[:-1]
+        with suppress(OSError):  # The first directory that is not empty ends the loop.
+            for each in below_root:
+                (root / each).rmdir()
+
+
+def _make_directory(directory: Path) -> None:
+    """Create a directory and its missing parents durably."""
     if not directory.is_dir():
-        _make(directory.parent)
+        _make_directory(directory.parent)
         directory.mkdir(mode=0o700, exist_ok=True)
-        _sync(directory.parent)
+        _sync_directory(directory.parent)
 
 
-def _sync(directory: Path) -> None:
+def _sync_directory(directory: Path) -> None:
     descriptor = os.open(directory, os.O_RDONLY)
     try:
         os.fsync(descriptor)

@@ -1,159 +1,166 @@
-"""Deletes the objects that nothing refers to. It is the only code that deletes any.
+"""Deletes the objects that nothing refers to. It is the only code that deletes records from the store.
 
-Layer 3, on the controller. A sweep lists the objects, and stores the names of the garbage among them. Such a list is carried
-out once it is older than the grace period. Invariants: an object is deleted only if it was garbage then and is garbage still
-(O9), and only directly after the cluster has renewed its claim (O10). A partition whose manifest cannot be read keeps all.
+Layer 3, on the controller. Garbage collection has two steps, with the grace period `object.store.delete.delay.ms` between
+them, so that readers with older metadata can finish:
+1. A *scan* lists the cluster's objects, and writes the names of the garbage among them into a *garbage list*. That is an
+   object too, with the time in its name, so a new controller continues the work.
+2. Once a garbage list is older than the grace period, its objects are judged again and deleted.
+
+Invariants: an object is deleted only if it was garbage at the scan and is garbage still (O9), and only directly after the
+cluster has proved that it owns the objects (O10). `garbage_finder.py` decides what is garbage.
 """
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections import deque
+from collections.abc import Awaitable, Callable
 from random import Random
-from typing import Final, Protocol
+from typing import Final, NamedTuple
 
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.object_store.garbage_finder import GarbageFinder, Kept
 from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import Owner
-from raftkafka.broker.turns import in_slices
-from raftkafka.model.ids import TopicIdPartition
-from raftkafka.model.slices import sliced
-from raftkafka.model.tiers import Head
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.object_store import BadObjectError
 from raftkafka.storage.tier import formats, names
 
-SWEEPS: Final = 4
-"""The sweeps in one grace period."""
+SCANS: Final = 4
+"""The scans in one grace period."""
 NAMES_MAX: Final = 5_000
-"""Of one list."""
-LISTS_KEPT: Final = 20
-"""The names of so many lists are remembered, and are not listed again while they wait."""
+"""A garbage list is written as soon as it has so many names."""
+LISTS_REMEMBERED: Final = 20
+"""The objects in so many recent garbage lists are not listed again while they wait."""
+DELETE_NAMES: Final = 750
+"""The objects of one call of the store. Each call counts as progress, so it must not take long."""
 
 
-class Kept(Protocol):
-    """What a backup needs. Implemented by `backup.keeping.Keeping`."""
+class _WrittenList(NamedTuple):
+    """A garbage list that this node has written."""
 
-    directories: list[str]
-
-    def garbage(self, candidates: Sequence[str]) -> list[str]:
-        """Those of the backup's own objects that no point needs. May pause."""
-        ...
-
-    def heads(self, key: TopicIdPartition) -> list[Head]:
-        """The oldest head of this partition that a point may have, if any."""
-        ...
+    written_ms: int
+    names: set[str]
 
 
 class GarbageCollector:
-    """`deleted` counts objects since the start. `ask_backup` raises while the backup's needs are unknown."""
+    """The garbage collection of one cluster's objects, for tiered topics and for the backup."""
 
     def __init__(
-        self, *, objects: Objects, owner: Owner, store: MetadataStore, clock: Clock, random: Random, grace_ms: int
+        self, *, objects: Objects, owner: Owner, metadata: MetadataStore, clock: Clock, random: Random, grace_ms: int
     ) -> None:
         self._objects = objects
         self._owner = owner
-        self._store = store
+        self._metadata = metadata
         self._clock = clock
         self._random = random
         self._grace_ms = grace_ms
-        self._swept_ms: int | None = None
-        self._listed: list[tuple[int, set[str]]] = []
-        self._reached: dict[tuple[TopicIdPartition, Head], set[str] | None] = {}
+        self._scanned_ms: int | None = None
+        """When the run with this node's last scan began."""
+        self._written: deque[_WrittenList] = deque(maxlen=LISTS_REMEMBERED)
         self.ask_backup: Callable[[], Awaitable[Kept]] | None = None
-        self._kept: Kept | None = None
-        self._unreadable: BadObjectError | None = None
+        """The backup sets this function, which tells what it needs. The function raises while that is unknown."""
         self.deleted = 0
+        """The number of objects that this node has deleted since its start."""
 
     async def run(self, is_active: Callable[[], bool]) -> None:
-        """Do what is due. Raises as `Owner.renew`."""
-        store, prefix, now_ms = self._objects.store, self._objects.prefix(), self._clock.now_ms()
-        self._unreadable = None
-        try:
-            for name in [each async for page in store.list(f"{prefix}/{names.GARBAGE}") for each in page]:
-                listed_ms = name.rpartition("/")[2].partition("-")[0]
-                if listed_ms.isdecimal() and now_ms - int(listed_ms) >= self._grace_ms:
-                    await self._carry_out(name)
-            if self._swept_ms is None or abs(now_ms - self._swept_ms) >= self._grace_ms // SWEEPS:
-                await self._sweep(prefix, is_active)
-                self._swept_ms = now_ms
-        finally:
-            self._reached, self._kept = {}, None
-        if self._unreadable is not None:
-            raise self._unreadable
+        """Delete the objects of the garbage lists that are due, and scan if that is due.
 
-    async def _sweep(self, prefix: str, is_active: Callable[[], bool]) -> None:
-        garbage, now_ms = list[str](), self._clock.now_ms()
-        self._listed = [each for each in self._listed if 0 <= now_ms - each[0] < self._grace_ms * 3 // 2]
-        kept = await self._backup()
-        for directory in [f"{prefix}/{names.TOPICS}", *(kept.directories if kept else ())]:
+        A scan ends early once `is_active` returns False.
+
+        Raises:
+            StoreError: the store has failed, or the cluster is not the owner. A missing or damaged manifest is raised
+                only at the end, so that it holds up no other partition.
+            ApiError: this node is no longer the controller, or Raft has no majority.
+        """
+        prefix = self._objects.prefix()
+        now_ms = self._clock.now_ms()
+        finder = GarbageFinder(self._objects, self._metadata, self._kept_by_backup)
+        for list_name in await self._due_lists(prefix, now_ms):
+            await self._delete_listed(finder, list_name)
+        if self._is_scan_due(now_ms):
+            await self._scan(finder, prefix, is_active)
+            self._scanned_ms = now_ms
+        if finder.unreadable is not None:
+            raise BadObjectError(finder.unreadable)
+
+    async def _kept_by_backup(self) -> Kept | None:
+        if self.ask_backup is None:
+            return None
+        return await self.ask_backup()
+
+    # Step 1: the scan
+
+    def _is_scan_due(self, now_ms: int) -> bool:
+        if self._scanned_ms is None:
+            return True
+        # A clock that has jumped back must not put off the next scan.
+        return abs(now_ms - self._scanned_ms) >= self._grace_ms // SCANS
+
+    async def _scan(self, finder: GarbageFinder, prefix: str, is_active: Callable[[], bool]) -> None:
+        """List all objects of the cluster, and write the garbage among them into garbage lists."""
+        self._forget_old_lists()
+        garbage: list[str] = []
+        for directory in await finder.directories(prefix):
             async for page in self._objects.store.list(directory):
                 if not is_active():
                     return
-                garbage += await self._garbage([it for it in page if all(it not in its for _, its in self._listed)])
+                garbage += await finder.garbage_among([name for name in page if not self._is_listed(name)])
+                runner.progressed()
                 if len(garbage) >= NAMES_MAX:
-                    await self._store_list(prefix, garbage)
+                    await self._write_list(finder, prefix, garbage)
                     garbage = []
         if garbage:
-            await self._store_list(prefix, garbage)
+            await self._write_list(finder, prefix, garbage)
 
-    async def _store_list(self, prefix: str, garbage: list[str]) -> None:
-        # An older image takes a new topic for a deleted one, so the time is taken from an image that is current.
+    def _forget_old_lists(self) -> None:
+        """The objects of a list should be gone well after its grace period. Those that are still there are listed again."""
+        now_ms = self._clock.now_ms()
+        recent = [each for each in self._written if 0 <= now_ms - each.written_ms < self._grace_ms * 3 // 2]
+        self._written = deque(recent, maxlen=LISTS_REMEMBERED)
+
+    def _is_listed(self, name: str) -> bool:
+        return any(name in each.names for each in self._written)
+
+    async def _write_list(self, finder: GarbageFinder, prefix: str, candidates: list[str]) -> None:
+        # Outdated metadata takes a new topic for a deleted one. After a renewal it is current, so the candidates are
+        # judged again, and the grace period starts from then.
         await self._owner.renew()
-        if garbage := await self._garbage(garbage):
-            name = f"{prefix}/{names.GARBAGE}/{names.new_stem(self._clock.now_ms(), self._random.getrandbits)}"
-            await self._objects.put(name, formats.seal(name, garbage))
-            self._listed = [*self._listed[1 - LISTS_KEPT :], (self._clock.now_ms(), set(garbage))]
+        garbage = await finder.garbage_among(candidates)
+        if not garbage:
+            return
+        name = names.new_garbage_list(prefix, self._clock.now_ms(), self._random.getrandbits)
+        await self._objects.put(name, formats.seal(name, garbage))
+        self._written.append(_WrittenList(written_ms=self._clock.now_ms(), names=set(garbage)))
 
-    async def _carry_out(self, name: str) -> None:
+    # Step 2: the deletion
+
+    async def _due_lists(self, prefix: str, now_ms: int) -> list[str]:
+        """The names of the garbage lists whose grace period is over."""
+        due: list[str] = []
+        async for page in self._objects.store.list(f"{prefix}/{names.GARBAGE}"):
+            for name in page:
+                written_ms = names.time_of_garbage_list(name)
+                if written_ms is not None and now_ms - written_ms >= self._grace_ms:
+                    due.append(name)
+            runner.progressed()
+        return due
+
+    async def _delete_listed(self, finder: GarbageFinder, list_name: str) -> None:
+        """Delete the objects of a garbage list that are still garbage, and then the list."""
         try:
-            listed: list[str] = await self._objects.get(name, formats.unseal)
+            listed: list[str] = await self._objects.get(list_name, formats.unseal)
         except BadObjectError:
-            listed = []  # the next sweep finds its objects again
-        garbage = await self._garbage(listed)
+            listed = []  # A later scan finds its objects again.
+        garbage = await finder.garbage_among(listed)
         await self._owner.renew()
-        # Manifests go first, so that none is left whose chunks are missing.
-        await self._objects.store.delete([each for each in garbage if each.endswith(names.MANIFEST)])
-        await self._objects.store.delete([each for each in garbage if not each.endswith(names.MANIFEST)])
-        await self._objects.store.delete([name])
+        # Manifests go first, so that none is left whose remote segments are missing.
+        await self._delete([name for name in garbage if name.endswith(names.MANIFEST)])
+        await self._delete([name for name in garbage if not name.endswith(names.MANIFEST)])
+        await self._delete([list_name])
         self.deleted += len(garbage)
 
-    async def _garbage(self, candidates: Sequence[str]) -> list[str]:
-        kept = await self._backup()
-        garbage = await in_slices(kept.garbage, candidates) if kept else []
-        for key, rows in (await in_slices(_by_partition, candidates)).items():
-            state, left = self._store.image.partition(key), rows
-            if state is None and key.topic_id in self._store.image.topics:
-                continue
-            for head in (kept.heads(key) if kept else []) + ([] if state is None else [state.head]):
-                reached = await self._stems(key, head)
-                # An object of a later generation may be on its way into a head.
-                older = [] if reached is None else [row for row in left if row[1].generation <= head.generation]
-                left = [row for row in older if row[1].stem not in (reached or ())]
-            garbage += [name for name, _ in left]
-        return garbage
-
-    async def _backup(self) -> Kept | None:
-        if self._kept is None and self.ask_backup is not None:
-            self._kept = await self.ask_backup()
-        return self._kept
-
-    async def _stems(self, key: TopicIdPartition, head: Head) -> set[str] | None:
-        """What the head reaches; None if that is unknown. The last two are kept, because a partition spans many pages."""
-        if (key, head) not in self._reached:
-            stems: set[str] | None = set()
-            if head.manifest:
-                entries = self._objects.walk(self._objects.directory(key), head.manifest, head.start)
-                try:
-                    stems = {names.stem_of(each.name) async for each in entries} | {names.stem_of(head.manifest)}
-                except BadObjectError as error:
-                    stems, self._unreadable = None, error
-            self._reached = dict([*self._reached.items()][-1:]) | {(key, head): stems}
-        return self._reached[key, head]
-
-
-def _by_partition(candidates: Sequence[str]) -> dict[TopicIdPartition, list[tuple[str, names.Parsed]]]:
-    found: dict[TopicIdPartition, list[tuple[str, names.Parsed]]] = {}
-    for name in sliced(candidates):
-        if (parsed := names.parse(name)) is not None:
-            found.setdefault(parsed.key, []).append((name, parsed))
-    return found
+    async def _delete(self, garbage: list[str]) -> None:
+        for first in range(0, len(garbage), DELETE_NAMES):
+            await self._objects.store.delete(garbage[first : first + DELETE_NAMES])
+            runner.progressed()

@@ -1,8 +1,11 @@
-"""Keeps two clusters from writing under one prefix (O10).
+"""Keeps two clusters from writing under one prefix of the object store (O10).
 
-Layer 3. Copies of a cluster's disks have its prefix, and their older image would take newer objects for garbage. So the
-controller keeps storing a fresh token in Raft and swapping it into the object `owner`. A cluster that finds an unknown
-token there commits no upload and deletes nothing.
+Layer 3. Copies of a cluster's disks have its prefix, and their older metadata would take newer objects for garbage. So the
+controller keeps renewing the cluster's *claim*: it commits a fresh random token through Raft, and then swaps it into the
+object `PREFIX/owner` with a conditional write. Of two clusters with the same origin, only one knows the token that is there
+next. The other finds an unknown token, and then commits no upload and deletes nothing.
+
+The claim in the metadata also has the previous token, because the store has that one until the swap is done.
 """
 
 from __future__ import annotations
@@ -10,9 +13,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from random import Random
-from typing import Final
+from typing import Final, NamedTuple
 
 from raftkafka.broker.controller.queue import Decide
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.commands import Command, SetClaim
 from raftkafka.metadata.decide import Decision
@@ -26,51 +30,77 @@ UNCONFIRMED: Final = "the controller has not confirmed yet that this cluster own
 MISSING: Final = "none"
 """Stands for the token in `object.store.takeover` if there is no object `owner`."""
 CHECK_S: Final = 30.0
-"""A node that uploads looks at `owner` this often, and after a failure once a second."""
+"""A node that uploads reads the object `owner` this often. It also waits this long for the cluster's first claim."""
+CHECK_AGAIN_S: Final = 1.0
+"""A check that has failed is repeated after this long."""
+METADATA_LAG_S: Final = 1.0
+"""How long a node waits for its metadata to show a token that it has found in the store."""
+SWAP_ATTEMPTS: Final = 3
+
+
+class _Verdict(NamedTuple):
+    """What this node has learned about the ownership as the controller. It holds for one controller epoch."""
+
+    controller_epoch: int
+    why_not: str | None
+    """None if the cluster is the owner."""
 
 
 class Owner:
+    """One node's part in the cluster's claim. The controller calls `renew`, and each node that uploads `check_store`."""
+
     def __init__(
         self,
-        objects: ObjectStore,
-        store: MetadataStore,
+        store: ObjectStore,
+        metadata: MetadataStore,
         submit: Callable[[Decide], Awaitable[Response]],
         random: Random,
     ) -> None:
-        self._objects = objects
+        """`submit` commits a decision through Raft, and raises ApiError unless this node is the controller."""
         self._store = store
+        self._metadata = metadata
         self._submit = submit
         self._random = random
         self._now = asyncio.get_running_loop().time
-        self._renewing, self._checking = asyncio.Lock(), asyncio.Lock()
-        self._verdict: tuple[int, str | None] = (-1, UNCONFIRMED)
-        """The controller epoch, and why the cluster is not the owner."""
-        self._checked: tuple[float, str | None] = (float("-inf"), None)
+        self._renewing = asyncio.Lock()
+        self._verdict = _Verdict(controller_epoch=-1, why_not=UNCONFIRMED)
+        self._checking = asyncio.Lock()
+        self._checked_at = float("-inf")
+        self._check_failure: str | None = None
+        """Why the last check of the store has failed, or None."""
+
+    # On the controller
 
     def why_not(self) -> str | None:
-        """None if this controller has swapped a token of its own, and has met no other since."""
-        epoch, why = self._verdict
-        return why if epoch == self._store.image.controller_epoch else UNCONFIRMED
+        """Why the cluster may not act as the owner. None if this controller has renewed the claim, and met no other since."""
+        if self._verdict.controller_epoch != self._metadata.image.controller_epoch:
+            return UNCONFIRMED
+        return self._verdict.why_not
 
     async def renew(self) -> None:
-        """As the controller, replace the token. The image is then at least as new as this call.
+        """Prove that the cluster owns its objects, by replacing the token. The image is then at least as new as this call.
 
         Raises:
             StoreError: the store has failed, or the cluster is not the owner.
             ApiError: as `ControllerQueue.submit`.
         """
         async with self._renewing:
-            epoch = self._store.image.controller_epoch
-            if not self._store.image.claim.prefix:
+            epoch = self._metadata.image.controller_epoch
+            if not self._metadata.image.claim.prefix:
                 await self.set_claim(Claim(prefix=self.new_token(), token=self.new_token()), replaces="")
-            # A copy may know the stored token too, so only a new one proves anything.
-            claim = self._store.image.claim
-            version = await self._settle(claim, epoch)
-            claim = Claim(prefix=claim.prefix, token=self.new_token(), previous=claim.token)
-            await self.set_claim(claim, replaces=claim.previous)
-            if not await self._objects.swap(_name(claim), claim.token.encode(), version):
-                await self._settle(claim, epoch)
-            self._verdict = epoch, None
+            old = self._metadata.image.claim
+            version = await self._finish_swap(old, epoch)
+            runner.progressed()
+
+            # A copy of the cluster may know the stored token too, so only a new one proves anything.
+            new = Claim(prefix=old.prefix, token=self.new_token(), previous=old.token)
+            await self.set_claim(new, replaces=old.token)
+            is_swapped = await self._store.swap(_owner_name(new), new.token.encode(), version)
+            if not is_swapped:
+                # Another cluster was faster, or a repeated request has met its own first attempt.
+                await self._finish_swap(new, epoch)
+            self._verdict = _Verdict(controller_epoch=epoch, why_not=None)
+            runner.progressed()
 
     async def confirm(self) -> None:
         """Renew the claim unless this controller has done so. Raises as `renew`."""
@@ -78,68 +108,95 @@ class Owner:
             await self.renew()
 
     def new_token(self) -> str:
+        """128 random bits, in hexadecimal."""
         return f"{self._random.getrandbits(128):032x}"
 
     async def commit(self, command: Command) -> None:
+        """Commit one command through Raft. Raises as `ControllerQueue.submit`."""
         await self._submit(lambda _: Decision(commands=(command,), respond=lambda _: Response()))
 
     async def set_claim(self, claim: Claim, *, replaces: str) -> None:
+        """Store a claim in the metadata, if that still has the token `replaces`. Raises ApiError otherwise."""
         await self.commit(SetClaim(claim=claim, replaces=replaces))
-        if self._store.image.claim != claim:
+        if self._metadata.image.claim != claim:
             raise ApiError(ErrorCode.NOT_CONTROLLER, "another controller has changed the claim")
 
-    async def _settle(self, claim: Claim, epoch: int) -> object:
-        """Finish the swap of the claim's token, because a late request could do so at any time. Return the version."""
-        for _ in range(3):
+    async def _finish_swap(self, claim: Claim, epoch: int) -> object:
+        """See to it that the store has the claim's token, and return the version of the object. Raises as `renew`.
+
+        An earlier swap may have failed or still be on its way. It must not be skipped, because it could land at any time.
+        """
+        for _ in range(SWAP_ATTEMPTS):
             token, version = await self.read(claim)
             if token == claim.token:
                 return version
             if token != claim.previous:
-                self._verdict = epoch, (why := self._foreign(claim, token))
-                await self.set_claim(claim, replaces=claim.token)  # fails if the token is only that of a successor
-                raise StoreError(why)
-            await self._objects.swap(_name(claim), claim.token.encode(), version)
-        raise StoreError(f"the store refuses to replace {self._objects.describe(_name(claim))}")
+                why_not = self._explain_unknown_token(claim, token)
+                self._verdict = _Verdict(controller_epoch=epoch, why_not=why_not)
+                # The token may only be that of this cluster's next controller. This commit then raises ApiError.
+                await self.set_claim(claim, replaces=claim.token)
+                raise StoreError(why_not)
+            await self._store.swap(_owner_name(claim), claim.token.encode(), version)
+        raise StoreError(f"the store refuses to replace {self._store.describe(_owner_name(claim))}")
+
+    # On any node
 
     async def check_store(self) -> None:
         """Raise StoreError unless this node's store is the controller's, and the cluster seems to own the prefix.
 
-        A node with another URL, or with a directory of its own, would upload where no other node can read.
+        A node with another URL, or with a directory of its own, would upload where no other node can read. The result is
+        reused for a while, so a call before each upload is cheap.
         """
         async with self._checking:
-            checked_at, why = self._checked
-            if self._now() - checked_at > (CHECK_S if why is None else 1):
+            valid_s = CHECK_S if self._check_failure is None else CHECK_AGAIN_S
+            if self._now() - self._checked_at > valid_s:
                 try:
-                    why = await self._why_not_shared()
+                    self._check_failure = await self._why_not_shared()
                 except StoreError as error:
-                    why = str(error)
-                self._checked = self._now(), why
-        if why is not None:
-            raise StoreError(why)
-
-    async def _why_not_shared(self) -> str | None:
-        await self._store.wait_for(lambda image: bool(image.claim.previous), timeout_s=CHECK_S)
-        if not (before := self._store.image.claim).previous:
-            return UNCONFIRMED
-        token, _ = await self.read(before)
-        is_known = token in (before.token, before.previous) or await self._store.wait_for(
-            lambda image: token in (image.claim.token, image.claim.previous), timeout_s=1
-        )
-        return None if is_known else self._foreign(before, token)
+                    self._check_failure = str(error)
+                self._checked_at = self._now()
+            if self._check_failure is not None:
+                raise StoreError(self._check_failure)
 
     async def read(self, claim: Claim) -> tuple[str, object]:
-        """The token in the store, or "" if there is none, and its version."""
-        found = await self._objects.get_versioned(_name(claim))
-        return ("", None) if found is None else (found.content.decode(errors="replace"), found.version)
+        """The token in the store under the claim's prefix, or "" if there is none, and the version of its object."""
+        found = await self._store.get_versioned(_owner_name(claim))
+        if found is None:
+            return "", None
+        return found.content.decode(errors="replace"), found.version
 
-    def _foreign(self, claim: Claim, token: str) -> str:
-        name = self._objects.describe(_name(claim))
+    async def _why_not_shared(self) -> str | None:
+        """None if this node finds a token of its cluster in its store."""
+        # Once a claim has a previous token, the controller has written the object `owner`.
+        await self._metadata.wait_for(lambda image: bool(image.claim.previous), timeout_s=CHECK_S)
+        claim = self._metadata.image.claim
+        if not claim.previous:
+            return UNCONFIRMED
+        token, _ = await self.read(claim)
+        if _knows(claim, token):
+            return None
+        # The controller may have renewed the claim meanwhile.
+        if await self._metadata.wait_for(lambda image: _knows(image.claim, token), timeout_s=METADATA_LAG_S):
+            return None
+        return self._explain_unknown_token(claim, token)
+
+    def _explain_unknown_token(self, claim: Claim, token: str) -> str:
+        """The cause and the remedy, for the operator. An empty token means that the object is missing."""
+        url = self._store.describe(_owner_name(claim))
         if not token:
-            text = "is missing; all nodes need the same object.store.url, and it must have the cluster's objects"
-            return f"{name} {text}; if that object is lost, set object.store.takeover=keep:{MISSING}"
-        text = "names another cluster with the same origin; if that is gone for good, set object.store.takeover"
-        return f"{name} {text} to adopt:{token} to continue its history, or to keep:{token} to continue this one's"
+            return (
+                f"{url} is missing; all nodes need the same object.store.url, and it must have the cluster's objects; "
+                f"if that object is lost, set object.store.takeover=keep:{MISSING}"
+            )
+        return (
+            f"{url} names another cluster with the same origin; if that is gone for good, set object.store.takeover "
+            f"to adopt:{token} to continue its history, or to keep:{token} to continue this one's"
+        )
 
 
-def _name(claim: Claim) -> str:
+def _knows(claim: Claim, token: str) -> bool:
+    return token in (claim.token, claim.previous)
+
+
+def _owner_name(claim: Claim) -> str:
     return f"{claim.prefix}/{names.OWNER}"

@@ -1,6 +1,8 @@
 """Joins what tiering and the backup share of the object store, and runs its probe, claim and garbage collection.
 
-Layer 3. Invariant (O7): each loop waits only for its own work, so a slow store holds up neither the disks nor the other loops.
+Layer 3. The *probe* tries each kind of request until one attempt succeeds. The *claim* is the cluster's proof that no copy of
+it uses the same objects: the controller keeps renewing it, and collects garbage only while it holds.
+Invariant (O7): each loop waits only for its own work, so a slow store holds up neither the disks nor the other loops.
 """
 
 from __future__ import annotations
@@ -30,9 +32,13 @@ from raftkafka.model.settings.values import LogSettings
 from raftkafka.ports.object_store import ObjectStore, StoreError
 
 RETRY_S: Final = 2.0
+"""The shortest pause between two probes, or two renewals of the claim."""
+COLLECTIONS_PER_GRACE: Final = 8
 COLLECTION_PAUSE_MAX_S: Final = 600.0
+"""Garbage collection runs several times within `object.store.delete.delay.ms`, and at least this often."""
 ENTRIES_MIN: Final = 100
 ROWS_PER_ENTRY: Final = 4
+"""Raft takes a snapshot after `ENTRIES_MIN` changes of the metadata, plus one for every so many rows that it has."""
 
 
 class StoreService(Service):
@@ -50,7 +56,7 @@ class StoreService(Service):
         self.garbage_collector = GarbageCollector(
             objects=self.objects,
             owner=self.owner,
-            store=metadata,
+            metadata=metadata,
             clock=services.clock,
             random=random,
             grace_ms=settings.delete_delay_ms,
@@ -60,9 +66,11 @@ class StoreService(Service):
         self._metadata = metadata
         self._takeover = settings.takeover
         self._interval_s = max(RETRY_S, settings.task_interval_ms / 1000)
-        self._collection_pause_s = min(settings.delete_delay_ms / 8000, COLLECTION_PAUSE_MAX_S)
+        grace_s = settings.delete_delay_ms / 1000
+        self._collection_pause_s = min(grace_s / COLLECTIONS_PER_GRACE, COLLECTION_PAUSE_MAX_S)
         self._tasks = background.Tasks()
         self._is_needed = settings.backup_enable
+        """Whether the cluster uses the store. Without a backup, it claims nothing before its first tiered topic."""
         self._entries = 0
         """The changes of the image since this service last asked for a snapshot."""
         self._claim_is_due = asyncio.Event()
@@ -70,6 +78,7 @@ class StoreService(Service):
         metadata.subscribe(self._on_change)
 
     def routes(self) -> Routes:
+        """The controller's requests that this service decides."""
         return {AlterTiers: Decided(decide=self._decide_alter_tiers)}
 
     def start(self) -> None:
@@ -87,10 +96,9 @@ class StoreService(Service):
         return tiers.decide_alter_tiers(image, request, why_not_owner=self.owner.why_not())
 
     def _on_change(self, image: Image, changes: Changes) -> None:
-        """A cluster writes nothing to the store before its first tiered topic, unless it has a backup."""
+        """Have the claim renewed at once when the store is first needed, and when the controller changes."""
         if not self._is_needed:
-            topics = (image.topics.get(each) for each in (*changes.topics_created, *changes.configs))
-            self._is_needed = bool(image.claim.prefix) or any(each and is_tiered(each.configs) for each in topics)
+            self._is_needed = bool(image.claim.prefix) or _has_new_tiered_topic(image, changes)
             if self._is_needed:
                 self._claim_is_due.set()
         elif changes.controller:
@@ -116,6 +124,7 @@ class StoreService(Service):
         )
 
     async def _claim(self) -> None:
+        """As the controller, renew the claim. If another cluster holds it, first carry out `object.store.takeover`."""
         self._claim_has_failed = False
         if not (self._is_needed and self._controller.active):
             # The next garbage collection may be minutes away, and would only then end its own problems.
@@ -124,7 +133,8 @@ class StoreService(Service):
             return
         self._claim_has_failed = True
         try:
-            if self._takeover and self.owner.why_not() not in (None, UNCONFIRMED):
+            has_met_other_owner = self.owner.why_not() not in (None, UNCONFIRMED)
+            if self._takeover and has_met_other_owner:
                 await take_over(self.objects, self.owner, self._metadata.image, self._takeover)
             await self.owner.renew()
         except ApiError:
@@ -152,6 +162,15 @@ class StoreService(Service):
 
     def _may_collect(self) -> bool:
         return self._controller.active and self.owner.why_not() is None
+
+
+def _has_new_tiered_topic(image: Image, changes: Changes) -> bool:
+    """Whether one of the created or reconfigured topics is tiered."""
+    for topic_id in (*changes.topics_created, *changes.configs):
+        topic = image.topics.get(topic_id)
+        if topic is not None and is_tiered(topic.configs):
+            return True
+    return False
 
 
 def _leave_problem_as_it_is() -> None:

@@ -122,7 +122,7 @@ class Report:
             closed = log.cleanup.unsent(stable=partition.last_stable_offset, now_ms=self._clock.now_ms())
             waiting_bytes = sum([each.size for each in closed])
         now = self._now()
-        waiting_since = self._tiering.leaders.waiting_since.get(partition, now)
+        waiting_since = self._tiering.leader_work.waiting_since.get(partition, now)
         return TieredPartition(
             topic=partition.topic,
             partition=partition.topic_partition.partition,

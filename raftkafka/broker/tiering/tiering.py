@@ -1,6 +1,6 @@
-"""Joins the parts of tiered storage in one node, and runs their rounds. Layer 3.
+"""Joins the parts of tiered storage in one node, tracks its tiered replicas, and starts their periodic work.
 
-Invariant (O7): each loop waits only for its own work, so a slow store holds up neither the disks nor the other loops.
+Layer 3. Invariant (O7): each loop waits only for its own work, so a slow store holds up neither the disks nor the other loops.
 """
 
 from __future__ import annotations
@@ -13,75 +13,95 @@ from raftkafka.broker.object_store.service import StoreService
 from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.requests.services import Services
-from raftkafka.broker.tiering.heads import HeadCommits
-from raftkafka.broker.tiering.leaders import Leaders
-from raftkafka.broker.tiering.pressure import Pressure
-from raftkafka.broker.tiering.remote import Remote
+from raftkafka.broker.tiering.disk_pressure import DiskPressure
+from raftkafka.broker.tiering.head_commits import HeadCommits
+from raftkafka.broker.tiering.leader_work import LeaderWork
+from raftkafka.broker.tiering.remote_tier import ObjectStoreTier
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.slices import sliced
 
 
 class Tiering:
-    """`partitions` are this node's tiered replicas, by disk. The attributes are read-only."""
+    """One node's tiered storage, which moves the closed segments of tiered topics to the object store.
+
+    The attributes are read-only.
+    """
 
     def __init__(self, services: Services, store: StoreService, *, random: Random) -> None:
         settings = services.settings.object_store
-        self._interval_s = settings.task_interval_ms / 1000
-        self.partitions: dict[DiskSpace, dict[Partition, None]] = {}
         self.store = store
         self.objects = store.objects
-        self._heads = HeadCommits(
+        self.partitions: dict[DiskSpace, dict[Partition, None]] = {}
+        """This node's online replicas of tiered topics, leaders and followers, by disk. No disk has an empty entry."""
+        self._head_commits = HeadCommits(
             node_id=services.settings.node_id, channel=services.channel, request_timeout_s=services.timeout_s
         )
-        self._remote = Remote(self.objects, self._heads, settings)
-        self.leaders = Leaders(
+        self._remote_tier = ObjectStoreTier(self.objects, self._head_commits, settings)
+        self.leader_work = LeaderWork(
             objects=self.objects,
-            heads=self._heads,
+            head_commits=self._head_commits,
             owner=store.owner,
             clock=services.clock,
             random=random,
         )
-        self.pressure = Pressure(self.partitions, self.leaders, services)
-        self._tasks = background.Tasks()
-        self._relieving = background.Single(TaskKind.TIER_PRESSURE, self.pressure.run)
+        self.pressure = DiskPressure(self.partitions, self.leader_work, services)
+        self._interval_s = settings.task_interval_ms / 1000
+        self._rounds = background.Single(TaskKind.TIER_ROUNDS, self._run_rounds)
+        self._disk_watch = background.Single(TaskKind.TIER_PRESSURE, self.pressure.run)
 
     def start(self) -> None:
-        self._tasks.start(TaskKind.TIER_ROUNDS, self._visit_all)
+        """Start the rounds. The watch over the disks starts with the first tiered replica."""
+        self._rounds.start()
 
     async def stop(self) -> None:
-        await self._tasks.stop()
-        await self._relieving.stop()
-        await self.leaders.stop()
-        await self._heads.stop()
+        """Stop the tasks that create work before those that do it."""
+        await self._rounds.stop()
+        await self._disk_watch.stop()
+        await self.leader_work.stop()
+        await self._head_commits.stop()
 
     def all_partitions(self) -> list[Partition]:
-        return [each for here in self.partitions.values() for each in here]
+        """A copy of the tiered replicas of all disks, so that the caller may pause while it reads them."""
+        return [each for on_disk in self.partitions.values() for each in on_disk]
 
     def role_changed(self, partition: Partition) -> None:
-        """Also called for a new head or new configs."""
-        if partition.remote is None and not partition.log.config.is_tiered:
+        """Follow a change of any replica of this node: of its role, its configs, or what the store has of it."""
+        is_tiered = partition.log.config.is_tiered
+        if partition.remote is None and not is_tiered:
+            return  # It has never been tiered.
+        self._head_commits.partition_changed(partition)
+
+        is_online = partition.state is not None and partition.offline is None
+        if not (is_tiered and is_online):
+            self._remove(partition)
             return
-        self._heads.partition_changed(partition)
-        if partition.log.config.is_tiered and partition.state is not None and partition.offline is None:
-            partition.remote = self._remote
-            self.partitions.setdefault(partition.space, {})[partition] = None
-            self._relieving.start()
-            if partition.leader is not None:
-                return
-        else:
-            self._remote.forget(partition)
-            (here := self.partitions.get(partition.space, {})).pop(partition, None)
-            if not here:
-                self.partitions.pop(partition.space, None)
-        self.leaders.forget(partition)
+        self._add(partition)
+        if partition.leader is None:
+            self.leader_work.forget(partition)
 
-    async def _visit_all(self) -> None:
-        def visit() -> None:
-            for partition in sliced([each for here in self.partitions.values() for each in here]):
-                self.leaders.visit(partition)
+    def _add(self, partition: Partition) -> None:
+        partition.remote = self._remote_tier
+        self.partitions.setdefault(partition.space, {})[partition] = None
+        self._disk_watch.start()
 
-        while True:
-            await runner.pause(self._interval_s)
-            await in_slices(visit)
-            for each in (self.objects.blocks, self.objects.lists):
-                each.tidy()
+    def _remove(self, partition: Partition) -> None:
+        on_disk = self.partitions.get(partition.space, {})
+        on_disk.pop(partition, None)
+        if not on_disk:
+            self.partitions.pop(partition.space, None)
+        self._remote_tier.forget(partition)
+        self.leader_work.forget(partition)
+
+    async def _run_rounds(self) -> None:
+        await runner.pause(self._interval_s)
+        await runner.repeat(self._round, every_s=self._interval_s)
+
+    async def _round(self) -> None:
+        """Queue the led partitions for retention and uploads, and drop the downloads that nothing has used for long."""
+        await in_slices(self._queue_all)
+        self.objects.blocks.drop_idle()
+        self.objects.lists.drop_idle()
+
+    def _queue_all(self) -> None:
+        for partition in sliced(self.all_partitions()):
+            self.leader_work.queue(partition)

@@ -1,4 +1,8 @@
-"""Decisions about the heads of tiered partitions. Layer 1, pure."""
+"""Decides AlterTiers, with which leaders change the heads of their tiered partitions.
+
+Layer 1, pure. A partition's *head* says which offsets the object store has, and names the manifest object that lists them.
+`metadata/applying/tiers.py` checks the leader epoch and the generation of each change.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +16,18 @@ from raftkafka.model.slices import sliced
 
 
 def decide_alter_tiers(image: Image, request: AlterTiers, *, why_not_owner: str | None) -> Decision:
-    """Only the owner of the objects commits a manifest (O10). Deleting records needs no store."""
-    commands, response = [], AlterTiersResponse()
+    """One command for each change of a partition that the sender leads. Other changes are dropped. May pause.
+
+    `why_not_owner` is None if the cluster owns its objects. Only then is a new manifest committed (O10). A change without
+    a manifest only deletes records, which needs no store.
+    """
+    commands: list[ChangeHead] = []
+    response = AlterTiersResponse()
     for change in sliced(request.changes):
-        state = image.partition(TopicIdPartition(change.topic_id, change.partition))
         if change.head.manifest and why_not_owner is not None:
             response = AlterTiersResponse(error_code=ErrorCode.KAFKA_STORAGE_ERROR, error_message=why_not_owner)
-        elif state is not None and state.leader == request.broker_id:
+            continue
+        state = image.partition(TopicIdPartition(change.topic_id, change.partition))
+        if state is not None and state.leader == request.broker_id:
             commands.append(ChangeHead(change=change))
     return Decision(commands=tuple(commands), respond=lambda _: response)

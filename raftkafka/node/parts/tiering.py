@@ -1,4 +1,7 @@
-"""Builds tiered storage on the store of `object.store.url`. Layer 5. A node imports this module only if that is set."""
+"""Opens the object store of `object.store.url`, and builds tiered storage on it.
+
+Layer 5. A node imports this module only if it uses a store.
+"""
 
 from __future__ import annotations
 
@@ -16,35 +19,43 @@ from raftkafka.node.parts.given import Given
 from raftkafka.ports.object_store import ObjectStore
 
 
-def open_store(settings: ObjectStoreSettings, authorities: str = "") -> ObjectStore:
-    """Raises ConfigurationError."""
-    if settings.url.startswith("file:"):
-        return DirectoryStore(Path(settings.url.removeprefix("file://")))
-    from raftkafka.adapters.stores.bucket import BucketStore
-
-    secret = settings.secret_key or _text("object.store.secret.key.file", settings.secret_key_file)
-    return BucketStore(
-        settings, secret=secret, authorities=authorities or _text("object.store.ca.file", settings.ca_file)
-    )
-
-
-def _text(key: str, path: Path | None) -> str:
-    """An empty file is refused, because an unfilled secret must not select the platform's credentials."""
-    try:
-        text = "" if path is None else text_of(path.read_bytes()).strip()
-    except ValueError as error:
-        raise ConfigurationError(f"{key} {path}: {error}") from None
-    except OSError as error:
-        raise ConfigurationError(f"{key} {path}: cannot be read: {error.strerror}") from None
-    if path is not None and not text:
-        raise ConfigurationError(f"{key} {path}: is empty")
-    return text
-
-
 def build_tiering(given: Given, services: Services, live: LiveSettings) -> tuple[StoreService, Tiering]:
-    """The node's object store, and tiered storage on it."""
+    """The node's object store, which also becomes a service of the controller, and tiered storage on it."""
     opened = given.object_store or open_store(given.settings.object_store)
     random = given.new_random()
     store = StoreService(services, opened, log=lambda: live.log, random=random)
     services.controller.add(store)
     return store, Tiering(services, store, random=random)
+
+
+def open_store(settings: ObjectStoreSettings, authorities: str = "") -> ObjectStore:
+    """The directory or the bucket that the settings name. It sends no request yet.
+
+    `authorities` is PEM text that takes the place of `object.store.ca.file`.
+
+    Raises:
+        ConfigurationError: a file that the settings name is empty or cannot be read.
+    """
+    if settings.url.startswith("file:"):
+        return DirectoryStore(Path(settings.url.removeprefix("file://")))
+    from raftkafka.adapters.stores.bucket import BucketStore  # Only a bucket needs the library obstore.
+
+    secret = settings.secret_key or _read_file("object.store.secret.key.file", settings.secret_key_file)
+    authorities = authorities or _read_file("object.store.ca.file", settings.ca_file)
+    return BucketStore(settings, secret=secret, authorities=authorities)
+
+
+def _read_file(key: str, path: Path | None) -> str:
+    """The text of the file that the setting `key` names, or "" if it is not set. Raises ConfigurationError."""
+    if path is None:
+        return ""
+    try:
+        text = text_of(path.read_bytes()).strip()
+    except ValueError as error:
+        raise ConfigurationError(f"{key} {path}: {error}") from None
+    except OSError as error:
+        raise ConfigurationError(f"{key} {path}: cannot be read: {error.strerror}") from None
+    if not text:
+        # A secret that was never filled in must not select the platform's credentials.
+        raise ConfigurationError(f"{key} {path}: is empty")
+    return text

@@ -1,7 +1,9 @@
-"""Cuts batches into blocks, and reads and searches a block.
+"""Splits the batches of an upload into blocks, and reads and searches a downloaded block.
 
-Layer 2, pure. Invariant (O6): a block is served only if its checksum is right, and its batches then pass the same
-verification as local ones.
+Layer 2, pure. A *part* is one object in the store with batches exactly as the log has them. A *block* is a range of whole
+batches within a part. It has its own checksum, so a reader downloads one block and not the whole part.
+
+Invariant (O6): a block is served only if its checksum is right, and its batches then pass the same verification as local ones.
 """
 
 from __future__ import annotations
@@ -28,39 +30,77 @@ from raftkafka.storage.tier.formats import Block, Index
 BLOCK_BYTES: Final = 2_000_000
 """A block has at most this size, unless it is a single batch. Two default fetches of 1 MiB usually leave no rest."""
 PART_BYTES: Final = 7_800_000
-"""The most batches in one object, usually four blocks. Every store takes it in one request, so no upload leaves parts."""
+"""The most bytes in a part, usually four blocks. Every store takes that in one request, so no multipart upload can be left over."""
 
-_FIELDS: Final = Struct(">qi9xhiqq").unpack_from
+_HEADER_FIELDS: Final = Struct(">qi9xhiqq").unpack_from
+"""Reads a batch's base offset, length, attributes, last offset delta, first timestamp and largest timestamp."""
 _BATCHES_AT_ONCE: Final = 512
+"""The batches between two yield points."""
 
 
 def split(records: Content, part: int, *, is_light: bool = False) -> list[Block]:
-    """The blocks of verified batches. May pause. If `is_light`, it may raise HeavySearchError."""
-    view, blocks, position = memoryview(records), list[Block](), 0
+    """The blocks of the verified batches that make up the part with the number `part`. May pause.
+
+    With `is_light`, it raises HeavySearchError instead of decompressing a large batch. The caller then uses a thread.
+    """
+    view = memoryview(records)
+    blocks: list[Block] = []
+    position = 0
     while position < len(view):
-        begin, start, end, largest, count = position, _FIELDS(view, position)[0], 0, -1, 0
-        while position < len(view):
-            base, length, attributes, delta, first_ms, max_ms = _FIELDS(view, position)
-            stop = position + length + LENGTH_OVERHEAD
-            if stop - begin > BLOCK_BYTES and position > begin:
-                break
-            if max_ms < first_ms and not attributes & (LOG_APPEND_TIME | CONTROL):
-                # Earlier releases stored the field as the producer sent it, and some clients leave it at -1.
-                found = lookup.search_batch(bytes(view[position:stop]), 0, TIME_MAX, is_light=is_light)
-                max_ms = max_ms if found is None or found[1] < 0 else found[0]
-                pause()
-            position, end, count = stop, base + delta + 1, count + 1
-            if max_ms > largest:  # noqa: PLR1730 - `max` is five times slower
-                largest = max_ms
-            if not count % _BATCHES_AT_ONCE:
-                pause()
-        blocks.append(Block(part, begin, start, Offset(end), position - begin, largest, crc32c(view[begin:position])))
+        block = _block_at(view, position, part, is_light=is_light)
+        blocks.append(block)
+        position += block.size
         pause()
     return blocks
 
 
+def _block_at(view: memoryview, begin: int, part: int, *, is_light: bool) -> Block:
+    """The longest block that begins at the byte `begin`. May pause."""
+    start_offset = _HEADER_FIELDS(view, begin)[0]
+    end_offset = 0
+    largest_ms = -1
+    batches = 0
+    position = begin
+    while position < len(view):
+        base_offset, length, attributes, last_delta, first_ms, max_ms = _HEADER_FIELDS(view, position)
+        batch_end = position + length + LENGTH_OVERHEAD
+        if batch_end - begin > BLOCK_BYTES and position > begin:
+            break
+        if max_ms < first_ms and not attributes & (LOG_APPEND_TIME | CONTROL):
+            # Earlier releases stored the field as the producer sent it, and some clients leave it at -1.
+            max_ms = _newest_in_records(view[position:batch_end], default_ms=max_ms, is_light=is_light)
+            pause()
+        if max_ms > largest_ms:  # noqa: PLR1730 - `max` is five times slower
+            largest_ms = max_ms
+        position = batch_end
+        end_offset = base_offset + last_delta + 1
+        batches += 1
+        if not batches % _BATCHES_AT_ONCE:
+            pause()
+    return Block(
+        part=part,
+        position=begin,
+        start=Offset(start_offset),
+        end=Offset(end_offset),
+        size=position - begin,
+        max_timestamp=largest_ms,
+        crc=crc32c(view[begin:position]),
+    )
+
+
+def _newest_in_records(batch: memoryview, *, default_ms: int, is_light: bool) -> int:
+    """The largest timestamp of a batch's records, or `default_ms` if it has none that can be decoded."""
+    found = lookup.search_batch(bytes(batch), 0, TIME_MAX, is_light=is_light)
+    if found is None:
+        return default_ms
+    timestamp_ms, offset_delta = found
+    if offset_delta < 0:
+        return default_ms
+    return timestamp_ms
+
+
 def checked(block: Block, content: Content) -> memoryview:
-    """Raises CorruptionError."""
+    """The downloaded bytes of a block. Raises CorruptionError unless their size and checksum are right."""
     if len(content) != block.size or crc32c(content) != block.crc:
         raise CorruptionError(f"the checksum of the offsets {block.start} to {block.end - 1} is wrong")
     return memoryview(content)
@@ -69,39 +109,69 @@ def checked(block: Block, content: Content) -> memoryview:
 def read(
     index: Index, block: Block, content: memoryview, offset: Offset, *, max_bytes: int, end: int
 ) -> tuple[ReadResult, Block]:
-    """As `PlannedRead.read_cached`, with the aborted transactions. `block` may be the rest of one, as returned here."""
-    rest = content[-block.size :]
-    position, _, base, _ = _run(index, rest, block.start, offset) if offset > block.start else (0, 0, block.start, 0)
-    size, first, following, unfit = _run(index, rest[position:][: max(max_bytes, HEADER_BYTES)], base, end)
+    """The whole batches from the one with `offset`, below `end` and within `max_bytes`. Raises CorruptionError.
+
+    `content` is the whole block. It also returns the rest of the block after these batches. A sequential reader passes
+    that as `block` next time, so that no batch is verified twice. `ends_segment` in the result means the end of the block.
+    """
+    unread = content[-block.size :]
+    base_offset: int = block.start
+    if offset > block.start:
+        skipped_bytes, _, base_offset, _ = _valid_run(index, unread, block.start, offset)
+        unread = unread[skipped_bytes:]
+
+    # With at least a header, the run tells the size of a batch that does not fit.
+    window = unread[: max(max_bytes, HEADER_BYTES)]
+    size, first_offset, next_offset, needed_bytes = _valid_run(index, window, base_offset, end)
     if not size or size > max_bytes:
-        return ReadResult(b"", offset, offset, unfit_bytes=size or unfit, aborted=index.aborted), block
-    records: Content = rest[position : position + size]
+        nothing = ReadResult(
+            records=b"",
+            first_offset=offset,
+            next_offset=offset,
+            unfit_bytes=size or needed_bytes,
+            aborted=index.aborted,
+        )
+        return nothing, block
+
+    records: Content = unread[:size]
     if size < len(content) // 3:
-        records = bytes(records)  # a small response must not keep a whole block in memory
-    result = ReadResult(records, Offset(first), Offset(following), following >= block.end, aborted=index.aborted)
-    return result, block._replace(start=Offset(following), size=len(rest) - position - size)
+        records = bytes(records)  # A small response must not keep a whole block in memory.
+    result = ReadResult(
+        records=records,
+        first_offset=Offset(first_offset),
+        next_offset=Offset(next_offset),
+        ends_segment=next_offset >= block.end,
+        aborted=index.aborted,
+    )
+    return result, block._replace(start=Offset(next_offset), size=len(unread) - size)
 
 
-def _run(index: Index, content: memoryview, base_offset: int, end: int) -> Run:
+def _valid_run(index: Index, content: memoryview, base_offset: int, end: int) -> Run:
+    """Verify the whole batches at the start of `content` that end below `end`. Compaction may have left gaps anywhere."""
     run = runs.run_in(content, runs.rules_of(base_offset, end, INT64_MAX, index.epochs))
-    if run[3] == runs.DAMAGED:
-        raise CorruptionError(f"the batch at offset {run[2]} is invalid")
+    _, _, next_offset, what_follows = run
+    if what_follows == runs.DAMAGED:
+        raise CorruptionError(f"the batch at offset {next_offset} is invalid")
     return run
 
 
-def times(content: memoryview, since_ms: int, *, start: int, end: int) -> Iterator[lookup.Found]:
-    """For the batches in [start, end) that may reach `since_ms`, the first record that does, or else the first newest.
+def search_times(content: memoryview, since_ms: int, *, start: int, end: int) -> Iterator[lookup.Found]:
+    """One record of each batch in [start, end) that may reach `since_ms`: the first that does, or else its first newest.
 
-    It uses nothing but the bytes, so it may run in a thread.
+    With TIME_MAX, that is the newest record of every batch. It uses nothing but the bytes, so it may run in a thread.
     """
     for batch in walk(content):
-        if (
-            batch.last_offset >= start
-            and batch.base_offset < end
-            and not 0 <= batch.max_timestamp < since_ms < TIME_MAX
-        ):
-            whole = bytes(content[batch.position : batch.position + batch.size])
-            found = lookup.search_batch(whole, start - batch.base_offset, since_ms, is_light=False)
-            time_ms, delta = found or (batch.max_timestamp, max(0, start - batch.base_offset))
-            if delta >= 0 and batch.base_offset + delta < end:
-                yield TimestampMs(time_ms), Offset(batch.base_offset + delta), LeaderEpoch(batch.leader_epoch)
+        if batch.last_offset < start or batch.base_offset >= end:
+            continue
+        # A header without a largest timestamp excludes nothing.
+        if since_ms < TIME_MAX and 0 <= batch.max_timestamp < since_ms:
+            continue
+        batch_bytes = bytes(content[batch.position : batch.position + batch.size])
+        found = lookup.search_batch(batch_bytes, start - batch.base_offset, since_ms, is_light=False)
+        if found is None:
+            # The records cannot be decoded, so the header stands for them.
+            found = (batch.max_timestamp, max(0, start - batch.base_offset))
+        timestamp_ms, offset_delta = found
+        offset = batch.base_offset + offset_delta
+        if offset_delta >= 0 and offset < end:
+            yield TimestampMs(timestamp_ms), Offset(offset), LeaderEpoch(batch.leader_epoch)

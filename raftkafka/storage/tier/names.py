@@ -1,13 +1,15 @@
-"""The names of a cluster's objects. Layer 2, pure.
+"""The names of a cluster's objects in the store. Layer 2, pure.
 
     PREFIX/owner                                       the token of the cluster that owns the prefix
-    PREFIX/topics/TOPIC-ID/PARTITION/STEM.manifest     the chunks and pages of one generation
-    PREFIX/topics/TOPIC-ID/PARTITION/STEM.page         older chunks
-    PREFIX/topics/TOPIC-ID/PARTITION/STEM.index        the blocks of one chunk, whose batches are in STEM.0, STEM.1, ...
-    PREFIX/garbage/TIME-RANDOM                         objects that nothing referred to at that time
+    PREFIX/topics/TOPIC-ID/PARTITION/STEM.manifest     the list of the partition's remote segments and pages
+    PREFIX/topics/TOPIC-ID/PARTITION/STEM.page         a list of older remote segments
+    PREFIX/topics/TOPIC-ID/PARTITION/STEM.index        the index of one remote segment
+    PREFIX/topics/TOPIC-ID/PARTITION/STEM.0, STEM.1    the parts of that remote segment, which have its batches
+    PREFIX/garbage/TIME-RANDOM                         a garbage list: the objects that nothing referred to at that time
 
-A stem is the generation for which the object was written, and a random part. So no name is used twice (O1), and an object
-that a later generation does not reach can never be reached again (O9).
+Each upload writes a new manifest, with the next *generation* of its partition. A *stem* is the generation for which an object
+was written, and a random number. So no name is used twice (O1). A manifest adds only objects of its own generation to those
+of the manifest before, so an object that a later generation does not reach can never be reached again (O9).
 """
 
 from __future__ import annotations
@@ -25,32 +27,62 @@ MANIFEST: Final = ".manifest"
 PAGE: Final = ".page"
 INDEX: Final = ".index"
 
-_NAME: Final = re.compile(rf"[^/]+/{TOPICS}/([0-9a-f]{{32}})/([0-9]+)/(([0-9]+)-[0-9a-f]+)\.[a-z0-9]+")
+_OBJECT_OF_PARTITION: Final = re.compile(
+    rf"[^/]+/{TOPICS}/(?P<topic_id>[0-9a-f]{{32}})/(?P<partition>[0-9]+)/"
+    r"(?P<stem>(?P<generation>[0-9]+)-[0-9a-f]+)\.[a-z0-9]+"
+)
 
 
 class Parsed(NamedTuple):
+    """What the name of a partition's object says."""
+
     key: TopicIdPartition
     stem: str
     generation: int
 
 
 def directory_of(prefix: str, key: TopicIdPartition) -> str:
+    """The directory with all objects of a partition."""
     return f"{prefix}/{TOPICS}/{key.topic_id.hex()}/{key.partition}"
 
 
 def new_stem(number: int, random_bits: Callable[[int], int]) -> str:
+    """A unique stem that begins with `number`, which is usually a generation."""
     return f"{number:010d}-{random_bits(80):020x}"
 
 
 def stem_of(name: str) -> str:
+    """The name without its suffix."""
     return name.rpartition(".")[0]
 
 
+def last_part(name: str) -> str:
+    """The name without its directory."""
+    return name.rpartition("/")[2]
+
+
+def part_name(stem: str, part: int) -> str:
+    """The object with some batches of a remote segment. Parts count from 0."""
+    return f"{stem}.{part}"
+
+
 def parse(name: str) -> Parsed | None:
-    """None for a name that no partition's object has."""
-    found = _NAME.fullmatch(name)
+    """Read a full name. None for a name that no partition's object has."""
+    found = _OBJECT_OF_PARTITION.fullmatch(name)
     if found is None:
         return None
-    return Parsed(
-        TopicIdPartition(TopicId(bytes.fromhex(found[1])), PartitionIndex(int(found[2]))), found[3], int(found[4])
-    )
+    key = TopicIdPartition(TopicId(bytes.fromhex(found["topic_id"])), PartitionIndex(int(found["partition"])))
+    return Parsed(key=key, stem=found["stem"], generation=int(found["generation"]))
+
+
+def new_garbage_list(prefix: str, now_ms: int, random_bits: Callable[[int], int]) -> str:
+    """A unique name for a garbage list that is written now."""
+    return f"{prefix}/{GARBAGE}/{new_stem(now_ms, random_bits)}"
+
+
+def time_of_garbage_list(name: str) -> int | None:
+    """When a garbage list was written, in milliseconds since the epoch. None if the name has no time."""
+    digits, _, _ = last_part(name).partition("-")
+    if not digits.isdecimal():
+        return None
+    return int(digits)

@@ -59,7 +59,7 @@ class Store(Feature):
         run.observers += [self.watch.observing(), self._shrunk(random.choice([300, 700]), random.choice([2, 4]))]
 
     @contextmanager
-    def _shrunk(self, block_bytes: int, page_chunks: int) -> Iterator[None]:
+    def _shrunk(self, block_bytes: int, page_segments: int) -> Iterator[None]:
         continues, restart = head_rules._continues, LogTruncation.truncate_fully_and_start_at
 
         def counting_heads(*given: Any) -> bool:
@@ -74,7 +74,7 @@ class Store(Feature):
             for module, name, value in (
                 (blocks, "BLOCK_BYTES", block_bytes),
                 (blocks, "PART_BYTES", 1_400),
-                (upload, "PAGE_CHUNKS", page_chunks),
+                (upload, "PAGE_SEGMENTS", page_segments),
                 (cache, "SLOT_BYTES_MIN", 100),
                 (cache, "HOLD_S", 0.5),
                 (objects, "LISTS_BYTES", block_bytes * 40),
@@ -143,7 +143,7 @@ class Store(Feature):
     def _look_at(self, host: str, its: Any) -> None:
         """O8: a cache exceeds its capacity only for a value that is alone."""
         held = its.objects.blocks
-        sizes = [each.size for slots in (held._held, held._spent) for each in slots.values()]
+        sizes = [each.size for slots in (held._held, held._released) for each in slots.values()]
         if sum(sizes) != held.size_bytes or sum(sizes) - max(sizes, default=0) > held.capacity_bytes:
             self.watch.fail("O8", f"{host} counts {held.size_bytes} of {held.capacity_bytes} bytes, and holds {sizes}")
         self.actions["looks at a full cache"] += bool(held._queue)

@@ -11,7 +11,7 @@ from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions import head_rules
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.tiering.remote import Remote
+from raftkafka.broker.tiering.remote_tier import ObjectStoreTier
 from raftkafka.model.errors import ApiError
 from raftkafka.ports.object_store import StoreError
 from raftkafka.replica.aborted import AbortedTransactions
@@ -77,17 +77,17 @@ def begin_at_the_local_start() -> Bug:
 
 
 def forget_aborts_in_the_store() -> Bug:
-    """An index has only the aborted transactions whose markers are in its chunk."""
+    """An index has only the aborted transactions whose markers are in its remote segment."""
     return _replaced(AbortedTransactions, "overlapping", lambda original: AbortedTransactions.encode)
 
 
 def start_without_producers() -> Bug:
-    """A new replica begins after a chunk, but without its producers."""
+    """A new replica begins after a remote segment, but without its producers."""
 
     def make(original: Any) -> Any:
         return lambda *given: None if (table := original(*given)) is None else ProducerTable(table.end)
 
-    return _replaced(Remote, "producers_after", make)
+    return _replaced(ObjectStoreTier, "producers_after", make)
 
 
 def lose_producers_with_their_segments() -> Bug:
@@ -99,7 +99,7 @@ def take_a_failure_for_a_gap() -> Bug:
     """A read that the store fails goes on with the local log."""
 
     def make(original: Any) -> Any:
-        def read(self: Remote, partition: Partition, offset: int, **named: Any) -> Any:
+        def read(self: ObjectStoreTier, partition: Partition, offset: int, **named: Any) -> Any:
             try:
                 return original(self, partition, offset, **named)
             except ApiError:
@@ -107,16 +107,16 @@ def take_a_failure_for_a_gap() -> Bug:
 
         return read
 
-    return _replaced(Remote, "read", make)
+    return _replaced(ObjectStoreTier, "read", make)
 
 
 def cache_without_a_limit() -> Bug:
     """The cache always has room."""
-    return _replaced(Cache, "_make_room", lambda original: lambda self, size: True)
+    return _replaced(Cache, "_free_bytes_for", lambda original: lambda self, size: True)
 
 
 def delete_without_a_grace_period() -> Bug:
-    """A list of garbage is carried out by the next sweep."""
+    """A list of garbage is carried out by the next garbage collection."""
 
     def make(original: Any) -> Any:
         return lambda self, **named: original(self, **named | {"grace_ms": 0})
@@ -128,13 +128,13 @@ def ignore_another_owner() -> Bug:
     """The controller replaces whatever token it finds."""
 
     def make(original: Any) -> Any:
-        async def settle(self: Owner, claim: Any, epoch: int) -> object:
+        async def finish_swap(self: Owner, claim: Any, epoch: int) -> object:
             token, _ = await self.read(claim)
             return await original(self, replace(claim, previous=token), epoch)
 
-        return settle
+        return finish_swap
 
-    return _replaced(Owner, "_settle", make)
+    return _replaced(Owner, "_finish_swap", make)
 
 
 HUNTS = Hunts(

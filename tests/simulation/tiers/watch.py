@@ -13,7 +13,7 @@ from typing import Any
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.tiering import leaders, upload
+from raftkafka.broker.tiering import leader_work, upload
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.command_codec import decode
 from raftkafka.metadata.commands import AlterTopicConfigs, ChangeHead
@@ -242,7 +242,7 @@ class Watch:
     def _chunks(self, directory: str, name: str, start: int, stems: set[str]) -> Iterator[formats.Entry]:
         stems.add(names.stem_of(name))
         entries = formats.decode_manifest(name, self.bucket.objects[f"{directory}/{name}"]).entries
-        most = upload.PAGE_CHUNKS + (leaders.SEGMENTS_AT_ONCE if name.endswith(names.PAGE) else 0)
+        most = upload.PAGE_SEGMENTS + (leader_work.SEGMENTS_AT_ONCE if name.endswith(names.PAGE) else 0)
         if sum([not each.is_page for each in entries]) >= most:
             self.fail("O8", f"{name} lists {len(entries)} entries")
         for entry in entries:

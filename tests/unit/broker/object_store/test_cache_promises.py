@@ -87,8 +87,8 @@ async def test_a_failure_is_repeated_for_a_while_and_takes_no_room(monkeypatch):
 async def test_idle_values_are_forgotten(monkeypatch):
     readers = Readers(2)
     await readers.read("a")
-    readers.cache.tidy()
+    readers.cache.drop_idle()
     assert readers.cache.size_bytes == SIZE
     monkeypatch.setattr("raftkafka.broker.object_store.cache.IDLE_S", -1)
-    readers.cache.tidy()
+    readers.cache.drop_idle()
     assert readers.cache.size_bytes == 0

@@ -8,7 +8,7 @@ import pytest
 
 from raftkafka.broker.object_store import cache
 from raftkafka.broker.object_store.objects import Objects
-from raftkafka.broker.tiering import reader
+from raftkafka.broker.tiering import block_reads
 from raftkafka.model.settings.values import LogSettings
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import stamp
@@ -65,7 +65,7 @@ class Tier:
         partition, now = SimpleNamespace(topic_partition=directory, head=head, log=log), asyncio.get_running_loop().time
         began = now()
         for offset in offsets:
-            attempt = partial(reader.read, self.objects, partition, offset, max_bytes=len(BATCH), end=self.end)
+            attempt = partial(block_reads.read, self.objects, partition, offset, max_bytes=len(BATCH), end=self.end)
             result = await cache.loaded(attempt)
             assert (result.first_offset, result.next_offset) == (offset, offset + 1)
             await asyncio.sleep(pause_s)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from random import Random
 
 from raftkafka.broker.object_store.objects import Objects
-from raftkafka.broker.tiering.remote import Remote
+from raftkafka.broker.tiering.remote_tier import ObjectStoreTier
 from raftkafka.broker.tiering.upload import Upload
 from raftkafka.model.settings.values import LogSettings, ObjectStoreSettings
 from raftkafka.model.tiers import NO_HEAD
@@ -38,7 +38,7 @@ class Uploaded:
     def restart(self) -> None:
         """Forget what was downloaded."""
         self.objects = Objects(self.store, cache_bytes=64 << 20, prefix=lambda: PREFIX, settings=LogSettings)
-        self.remote = Remote(self.objects, None, ObjectStoreSettings())
+        self.remote = ObjectStoreTier(self.objects, None, ObjectStoreSettings())
 
     def check_leader(self, epoch):
         return self

@@ -24,7 +24,7 @@ class Controller:
     def restart(self):
         self.tier.restart()
         self.sweep = GarbageCollector(
-            objects=self.tier.objects, owner=self, store=self, clock=self, random=Random(), grace_ms=GRACE_MS
+            objects=self.tier.objects, owner=self, metadata=self, clock=self, random=Random(), grace_ms=GRACE_MS
         )
 
     def partition(self, key):
@@ -52,7 +52,7 @@ class Controller:
 @pytest.fixture
 async def controller(monkeypatch):
     """Its partition has a page of two chunks, a third chunk, and two outdated manifests."""
-    monkeypatch.setattr("raftkafka.broker.tiering.upload.PAGE_CHUNKS", 2)
+    monkeypatch.setattr("raftkafka.broker.tiering.upload.PAGE_SEGMENTS", 2)
     async with uploaded() as tier:
         for time_ms in range(3):
             tier.append(time_ms)

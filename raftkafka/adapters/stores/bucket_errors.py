@@ -1,0 +1,81 @@
+"""Turns the exceptions of the library obstore into errors that name the probable cause and the setting to check.
+
+Layer 4. Invariant: nothing of obstore's message is passed on except the HTTP status and the service's error code. The message
+quotes signed URLs and the service's responses, which quote keys.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from obstore.exceptions import AlreadyExistsError, PreconditionError
+
+from raftkafka.ports.object_store import BadObjectError, StoreError
+
+_ENDPOINT: Final = "check object.store.endpoint"
+_NO_BUCKET: Final = "NoSuchBucket|ContainerNotFound"
+_CLOSED: Final = "ConnectionReset|BrokenPipe|IncompleteMessage"
+_CAUSES: Final = {
+    f"{_NO_BUCKET}|InvalidBucketName": "the bucket does not exist; check object.store.url",
+    "RequestTimeTooSkewed": "this host's clock differs from the store's",
+    "AuthorizationHeaderMalformed|(Bare|Permanent)Redirect": "the bucket is elsewhere; check object.store.region",
+    "InvalidAccessKeyId": "the store does not know the key; check object.store.access.key",
+    "SignatureDoesNotMatch|AuthenticationFailed": "the signature is refused; check object.store.secret.key",
+    "TokenRequest|/latest/api/token|/oauth2/token": "no credentials could be obtained; set object.store.secret.key",
+    "status code: 40[13]": "access is denied; check object.store.secret.key or the platform's identity, and its rights",
+    "status code: (429|5)": "the store is failing or overloaded",
+    "status code: ": f"the store refuses the request; {_ENDPOINT}",
+    "InvalidCertificate": "the endpoint's certificate is not trusted for its name; check object.store.ca.file",
+    "InvalidMessage": f"the endpoint does not speak TLS; {_ENDPOINT}",
+    "dns error": f"the host name is unknown; {_ENDPOINT}",
+    "TimedOut": f"no answer in time; {_ENDPOINT}",
+    _CLOSED: f"the store has closed the connection; {_ENDPOINT}",
+    "ConnectError|kind: Connect": f"no connection can be made; {_ENDPOINT}",
+}
+"""The first pattern that is found in obstore's message explains the failure."""
+_UNKNOWN_CAUSE: Final = f"the answer is broken or not that of an object store; {_ENDPOINT}"
+_STATUS: Final = re.compile(r"status code: (\d{3})(?:.*?<Code>([A-Za-z]{1,40})<)?", re.DOTALL)
+"""The HTTP status, and the service's error code if the response has one."""
+
+
+class UnmetConditionError(StoreError):
+    """The condition of a write does not hold, or a range begins after the object's end."""
+
+
+class ConnectionClosedError(StoreError):
+    """The connection was closed before the response."""
+
+
+def store_error(error: Exception, *, url: str, endpoint: str) -> StoreError:
+    """The error for a failed request for the object at `url`. `endpoint` is empty for the provider's own."""
+    message = "TimedOut" if isinstance(error, TimeoutError) else str(error)
+    # obstore raises the same exception for a missing object and a missing bucket.
+    if isinstance(error, FileNotFoundError) and not re.search(_NO_BUCKET, message):
+        return BadObjectError(f"the object {url} is missing")
+
+    where = f"{url} at {endpoint}" if endpoint else url
+    text = f"{where}: {_cause(message)}{_status(message)}"
+    if isinstance(error, AlreadyExistsError | PreconditionError) or "status code: 416" in message:
+        return UnmetConditionError(text)
+    if re.search(_CLOSED, message):
+        return ConnectionClosedError(text)
+    return StoreError(text)
+
+
+def _cause(message: str) -> str:
+    for pattern, cause in _CAUSES.items():
+        if re.search(pattern, message):
+            return cause
+    return _UNKNOWN_CAUSE
+
+
+def _status(message: str) -> str:
+    """A suffix such as " (HTTP 403 AccessDenied)". It is empty if the store has not responded."""
+    found = _STATUS.search(message)
+    if found is None:
+        return ""
+    status, code = found.groups()
+    if code is None:
+        return f" (HTTP {status})"
+    return f" (HTTP {status} {code})"

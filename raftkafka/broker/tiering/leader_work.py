@@ -1,0 +1,181 @@
+"""Schedules the work of the leaders of tiered partitions: retention, and then the upload of closed segments.
+
+Layer 3. A few workers take the partitions in turn, so one with a long backlog does not hold up the others. A failure stops
+only its partition, until that is queued again (O7, O13). A partition's *head* is what the metadata knows of its records in
+the store: their offsets, and the manifest object that lists them. Both kinds of work end with the commit of a new head.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import OrderedDict
+from random import Random
+from typing import Final
+
+from raftkafka.broker.jobs import background, runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
+from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.object_store.objects import Objects
+from raftkafka.broker.object_store.ownership import Owner
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.tiering.head_commits import HeadCommits
+from raftkafka.broker.tiering.retention import retained_from
+from raftkafka.broker.tiering.upload import Upload
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.tiers import Head
+from raftkafka.ports.clock import Clock
+from raftkafka.ports.object_store import StoreError
+from raftkafka.storage.cleanup.tiered import Closed
+from raftkafka.storage.log import LogChangedError
+
+WORKERS: Final = 4
+PUTS: Final = 8
+"""The running writes of all workers. Each write and each worker holds at most one object in memory, of 8 MB."""
+SEGMENTS_AT_ONCE: Final = 32
+BYTES_AT_ONCE: Final = 128 << 20
+"""One upload ends with the segment that reaches one of these limits. The partition then queues up again."""
+
+
+class LeaderWork:
+    """The queue of the tiered partitions that this node leads, and the workers that serve it."""
+
+    def __init__(
+        self, *, objects: Objects, head_commits: HeadCommits, owner: Owner, clock: Clock, random: Random
+    ) -> None:
+        self._objects = objects
+        self._head_commits = head_commits
+        self._owner = owner
+        self._clock = clock
+        self._random = random
+        self._problems = node_problems()
+        self._now = asyncio.get_running_loop().time
+        self._queue: OrderedDict[Partition, bool] = OrderedDict()
+        """The partitions that wait for a worker, and whether each is urgent."""
+        self._busy: set[Partition] = set()
+        """The partitions that a worker serves now. They are not queued, so no partition has two uploads at once."""
+        self._put_slots = asyncio.Semaphore(PUTS)
+        self._workers = [background.Single(TaskKind.TIER_UPLOAD, self._work) for _ in range(WORKERS)]
+        self.waiting_since: dict[Partition, float] = {}
+        """The partitions with segments to upload, and the loop's time of their last progress. Read-only."""
+
+    def queue(self, partition: Partition, *, is_urgent: bool = False) -> None:
+        """Have a worker serve the partition, if this node leads it.
+
+        `is_urgent` means that a disk is filling up, so that uploads do not wait for `remote.copy.lag.*`.
+        """
+        if partition.leader is None:
+            return
+        if self._due_segments(partition, is_urgent):
+            self.waiting_since.setdefault(partition, self._now())
+        else:
+            self.waiting_since.pop(partition, None)
+        if partition in self._busy:
+            return
+        self._queue[partition] = is_urgent or self._queue.get(partition, False)
+        workers_needed = len(self._queue) + len(self._busy)
+        for worker in self._workers[:workers_needed]:
+            worker.start()
+
+    def forget(self, partition: Partition) -> None:
+        """This node no longer leads the partition, or it is no longer tiered. A running upload notices that itself."""
+        self._queue.pop(partition, None)
+        self.waiting_since.pop(partition, None)
+        self._problems.forget(ProblemKey(TaskKind.TIER_RETENTION, partition))
+        self._problems.forget(ProblemKey(TaskKind.TIER_UPLOAD, partition))
+
+    async def stop(self) -> None:
+        self._queue.clear()
+        for worker in self._workers:
+            await worker.stop()
+
+    def _due_segments(self, partition: Partition, is_urgent: bool) -> list[Closed]:
+        """The segments for the partition's next upload, oldest first."""
+        if not partition.log.config.uploads:
+            return []
+        due: list[Closed] = []
+        size_bytes = 0
+        for segment in partition.log.cleanup.unsent(stable=partition.last_stable_offset, now_ms=self._clock.now_ms()):
+            if not (segment.is_due or is_urgent):
+                break
+            if size_bytes >= BYTES_AT_ONCE or len(due) == SEGMENTS_AT_ONCE:
+                break
+            due.append(segment)
+            size_bytes += segment.size
+        return due
+
+    async def _work(self) -> None:
+        """One worker. It ends when the queue is empty."""
+        while self._queue:
+            partition, is_urgent = self._queue.popitem(last=False)
+            self._busy.add(partition)
+            has_advanced = False
+            try:
+                with background.contained(TaskKind.TIER_UPLOAD, of=partition):
+                    has_advanced = await self._serve(partition, is_urgent)
+            finally:
+                self._busy.remove(partition)
+            runner.progressed()
+
+            # Only progress queues the partition again at once, so a failing one does not spin.
+            if has_advanced:
+                self.waiting_since.pop(partition, None)
+                if self._due_segments(partition, is_urgent):
+                    self.queue(partition, is_urgent=is_urgent)
+
+    async def _serve(self, partition: Partition, is_urgent: bool) -> bool:
+        """Apply retention, and then upload. True if the partition's head ends later than before."""
+        end_before = partition.head.end
+        step = ProblemKey(TaskKind.TIER_RETENTION, partition)
+        try:
+            is_manifest_stale = await self._apply_retention(partition)
+            self._problems.solve(step)
+
+            step = ProblemKey(TaskKind.TIER_UPLOAD, partition)
+            if is_manifest_stale or self._due_segments(partition, is_urgent):
+                await self._owner.check_store()
+                # The check may have taken long, so the segments are chosen again.
+                await self._upload(partition, self._due_segments(partition, is_urgent))
+            self._problems.solve(step)
+        except (CorruptionError, StorageError) as error:
+            partition.take_offline(error)  # These come from the local log, never from the store.
+        except (StoreError, ApiError) as error:
+            if _is_problem(partition, error):
+                self._problems.note(step, runner.cause_of(error))
+        return partition.head.end > end_before
+
+    async def _apply_retention(self, partition: Partition) -> bool:
+        """Raise the partition's start in both tiers. True if its manifest should be written again."""
+        epoch = partition.check_leader(partition.leader_epoch).leader_epoch
+        retained = await retained_from(partition, self._objects, self._clock.now_ms())
+        partition.check_leader(epoch)
+        if retained.start > partition.head.start and partition.remote is not None:
+            await partition.remote.raise_start(partition, retained.start)
+        return retained.is_manifest_stale
+
+    async def _upload(self, partition: Partition, segments: list[Closed]) -> None:
+        """Upload the segments and commit the new head. Without segments, only the manifest is written again."""
+        if not partition.log.config.is_tiered:
+            return
+        upload = Upload(partition, self._objects, self._put_slots, self._random)
+        try:
+            head = await upload.run(segments)
+        except LogChangedError:
+            return  # The log has lost these records meanwhile. The next round starts from what it has then.
+        if head is None:
+            return
+
+        def is_settled(current: Head) -> bool:
+            """Whether this head or another has taken its generation, or all its records are deleted."""
+            return current.generation >= head.generation or current.start >= head.end
+
+        await self._head_commits.commit(partition, upload.epoch, head, until=is_settled)
+
+
+def _is_problem(partition: Partition, error: StoreError | ApiError) -> bool:
+    """Whether the operator should learn of this failure."""
+    if partition.leader is None or not partition.log.config.is_tiered:
+        return False
+    if isinstance(error, ApiError):
+        # Any other refusal means that the leader or the start of the log has changed.
+        return error.code is ErrorCode.REQUEST_TIMED_OUT
+    return True

@@ -1,0 +1,66 @@
+"""Computes where `retention.ms` and `retention.bytes` let a tiered partition begin, over the store and the disk together.
+
+Layer 3. It changes nothing: the leader commits the new start, and garbage collection later deletes the objects. As in a
+local log, whole segments go, oldest first. So the remote segments come first, and local ones only if all of those expire.
+The partition's *head* is what the metadata knows of its records in the store. It names the manifest that lists them.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from raftkafka.broker.object_store.objects import Objects
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.model.ids import Offset, TimestampMs
+from raftkafka.storage.config import LogConfig
+
+
+class Retained(NamedTuple):
+    """What retention leaves of a partition."""
+
+    start: Offset
+    """The offset at which the partition should begin."""
+    is_manifest_stale: bool
+    """Whether the manifest and the head should be written again, because they still count deleted remote segments, or
+    the head lacks the leader epoch of its start.
+    """
+
+
+async def retained_from(partition: Partition, objects: Objects, now_ms: TimestampMs) -> Retained:
+    """Find the first segment, remote or local, that has not expired.
+
+    Raises:
+        StoreError: the manifest cannot be read.
+        CorruptionError, StorageError: as `LogReads.read`.
+    """
+    head = partition.head
+    log = partition.log
+    config = log.config
+    start = partition.earliest_offset
+
+    if head.manifest and start < head.end:
+        directory = objects.directory(partition.topic_partition)
+        entries = await objects.entries(directory, head.manifest)
+        remote_bytes = await objects.size_from(directory, entries, start)
+        # A segment that both tiers have counts once.
+        later_bytes = remote_bytes + log.cleanup.unsent_bytes()
+        async for entry in objects.walk(directory, head.manifest, start):
+            if entry.is_page:
+                continue  # A page only groups remote segments, and the walk yields these next.
+            later_bytes -= entry.size
+            if not _has_expired(config, age_ms=now_ms - entry.newest_ms, later_bytes=later_bytes):
+                is_stale = start > head.start or remote_bytes != head.size_bytes or head.start_epoch < 0
+                return Retained(start=start, is_manifest_stale=is_stale)
+            start = entry.end
+
+    # The store keeps nothing. Judge the local segments too, unless the partition has changed during the downloads.
+    if partition.head is head and partition.leader is not None:
+        start = log.cleanup.retained_from(start, now_ms=now_ms, high_watermark=partition.high_watermark)
+    return Retained(start=start, is_manifest_stale=False)
+
+
+def _has_expired(config: LogConfig, *, age_ms: int, later_bytes: int) -> bool:
+    """Whether a segment is too old, or the log after it fills `retention.bytes`. A negative limit never applies."""
+    if not config.deletes:
+        return False
+    return 0 <= config.retention_ms < age_ms or 0 <= config.retention_bytes <= later_bytes
