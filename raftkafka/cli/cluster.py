@@ -97,11 +97,11 @@ def status(
 async def _ask(admin: Admin) -> _Status:
     from raftkafka.model.errors import ApiError
 
-    survey = await admin.survey()
     try:
         code = await admin.describe_compiled_code()
     except ApiError:  # the rest of the status matters most while nodes fail
         code = {}
+    survey = await admin.survey()  # It comes last, because a controller that stands still blocks its connection.
     nodes = {each.node_id for each in survey.cluster.brokers} | code.keys()
     nodes |= {each.node_id for each in (*survey.quorum.voters, *survey.quorum.observers)}
     partitions = [each for topic in survey.topics for each in topic.partitions]

@@ -130,9 +130,8 @@ async def survey(
 ) -> Survey:
     cluster, quorum = await admin.describe_cluster(), await admin.describe_quorum()
     has_controller = quorum.leader_id != NO_NODE
-    upkeep, moves, tiers, backup, offline, (files, answers, problems) = await asyncio.gather(
+    upkeep, tiers, backup, offline, (files, answers, problems) = await asyncio.gather(
         _if_told(admin.describe_upkeep() if has_controller and cluster.feature_level >= UPKEEP else None),
-        _if_told(admin.list_partition_reassignments() if has_controller else None),
         _if_told(admin.describe_tiers(())),
         _if_told(admin.describe_backup() if has_controller else None),
         _if_told(admin.describe_replicas()),
@@ -160,6 +159,8 @@ async def survey(
     described = (await describe(DescribeConfigs(resources=tuple(resources)))).resources if resources else ()
     least = {each.resource_name: int(config.value or 1) for each in described for config in each.configs}
     deleted = {each.resource_name for each in described if each.error_code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION}
+    # This request passes through the controller's queue. If that stands still, it blocks all that follow on its connection.
+    moves = await _if_told(admin.list_partition_reassignments() if has_controller else None)
     return Survey(
         cluster=cluster,
         quorum=quorum,
