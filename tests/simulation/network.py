@@ -153,6 +153,8 @@ class _Server:
         owner = OWNER.get()
         assert owner is not None
         self.network, self.address, self.factory, self.owner = network, address, factory, owner
+        self.context = contextvars.copy_context()
+        """As in asyncio, accepted connections inherit the context in which their server began to listen."""
         self.sockets = (self,)
 
     def getsockname(self) -> tuple[str, int]:
@@ -210,7 +212,7 @@ class SimNetwork:
         self.connections += 1
         self.trace("connect", self.connections, own, host, port)
         near = SimTransport(self, 2 * self.connections, own, host, contextvars.copy_context())
-        far = SimTransport(self, 2 * self.connections + 1, host, own, server.owner.context.copy())
+        far = SimTransport(self, 2 * self.connections + 1, host, own, server.context.copy())
         near.remote, far.remote = far, near
         self.ends[near] = self.ends[far] = None
         # The remote kernel has completed the handshake; its process accepts the connection later.

@@ -27,6 +27,7 @@ from raftkafka.broker.logs.log_remover import LogRemover
 from raftkafka.broker.replication.answers import Answers
 from raftkafka.broker.replication.reconciler import Reconciler
 from tests.simulation.loop import OWNER, Incarnation
+from tests.support.task_bugs import InjectedError
 
 if TYPE_CHECKING:
     from tests.simulation.world import SimNode, World
@@ -42,14 +43,6 @@ STEPS: Final = (
 )
 NEED_A_RESTART: Final = (TaskKind.REPLICA_ROLE, TaskKind.REPLICA_APPEND)
 """The replica stays offline until an operator restarts its node."""
-
-
-class InjectedError(Exception):
-    """No code of a node expects this type."""
-
-    def __init__(self, kind: TaskKind) -> None:
-        super().__init__(f"injected into {kind}")
-        self.kind = kind
 
 
 @dataclass(slots=True)
