@@ -30,7 +30,7 @@ class BackupOrders:
         """Take a point, and wait for the merges that follow it. Return why it is not complete."""
         await _until(lambda: self._store.image.backup.saved.complete_ms)
         problem = await self._rounds._attempt()
-        await _until(lambda: self._rounds._merging is None or self._rounds._merged is not None)
+        await _until(lambda: self._rounds._merge_generation is None or self._rounds._merged is not None)
         return problem
 
     async def take_over(self) -> str | None:

@@ -1,4 +1,7 @@
-"""What the metadata knows of the cluster's backup and of its last restore. Layer 0."""
+"""What the metadata knows of the cluster's backup and of its last restore. Layer 0.
+
+A *restore point* is an object in the store from which the cluster can be brought back as it was at one moment.
+"""
 
 from __future__ import annotations
 
@@ -10,20 +13,28 @@ from raftkafka.model.fields import Size
 from raftkafka.model.frozen import frozen
 
 RESTORE_MARK: Final = "<backup>"
-"""Stands for the link in the `Mirror` of a topic that is being restored. No link can have this name."""
+"""The name of the link in the mirror state of a topic that is being restored. No real link can have it.
+
+`metadata/decide/restoring_topics.py` has the functions for such topics.
+"""
 
 
 @frozen
 class Saved:
-    """The newest point, and the times of that one and of the newest complete one. `point` is empty if none is kept."""
+    """The newest restore point that a controller has committed."""
 
     number: Size = 0
+    """It never goes back, even if no restore point is kept."""
     point: str = ""
+    """The name of the object. It is empty if no restore point is kept."""
     time_ms: Size = 0
     complete_ms: Size = 0
+    """The time of the newest complete restore point, or 0 if there is none."""
 
 
 class RestoreState(IntEnum):
+    """Whether a restore is running, or how it has ended."""
+
     RUNNING = 0
     DONE = 1
     CANCELLED = 2
@@ -34,8 +45,11 @@ class RestoreReport:
     """What a restore brings back. A plan has no `groups`, because they are read later."""
 
     cluster_id: str = ""
+    """The cluster that wrote the backup."""
     time_ms: Size = 0
+    """The time of the restore point."""
     is_complete: bool = True
+    """False if the restore point may lack records, or have parts of transactions."""
     topics: int = 0
     partitions: int = 0
     size_bytes: Size = 0
@@ -43,31 +57,41 @@ class RestoreReport:
     users: int = 0
     acls: int = 0
     notes: tuple[str, ...] = ()
+    """Sentences for the operator on how the result differs from the saved cluster."""
 
 
 @frozen
 class Restore:
-    """A restore of `topic` under the name `new_name`, or of everything if they are empty. `point` names the object, and
-    `sealed_source` is an encrypted `BackupSource`.
-    """
+    """A restore that is running or has ended. It has all that a new controller needs to continue."""
 
     restore_id: str
+    """Chosen by the client, so that it can repeat its request."""
     point: str
+    """The name of the restore point's object."""
     sealed_source: bytes = field(repr=False)
+    """The encrypted `BackupSource`, which may have a key. It is erased when the restore ends."""
     topic: str
+    """The one topic to restore. It is empty in a restore of the whole cluster."""
     new_name: str
+    """The name that `topic` gets here, which may be its old one."""
     report: RestoreReport
     state: RestoreState = RestoreState.RUNNING
 
 
 @frozen
 class Backup:
+    """The part of the metadata that concerns backups."""
+
     saved: Saved = Saved()
     restore: Restore | None = None
+    """The last restore, if there has been one."""
 
     @property
     def running(self) -> Restore | None:
-        return self.restore if self.restore is not None and self.restore.state is RestoreState.RUNNING else None
+        """The restore that is running, if any."""
+        if self.restore is not None and self.restore.state is RestoreState.RUNNING:
+            return self.restore
+        return None
 
 
 NO_BACKUP: Final = Backup()

@@ -117,7 +117,7 @@ def check_objects(objects: Path) -> None:
 
 
 async def main(directory: Path) -> None:
-    patch("raftkafka.broker.backup.controller.rounds.LEDGER_MIN_BYTES", 0).start()
+    patch("raftkafka.broker.backup.controller.point_chain.LEDGER_MIN_BYTES", 0).start()
     async with (
         Cluster(properties=properties(directory), directory=directory) as cluster,
         Admin(cluster.bootstrap) as admin,

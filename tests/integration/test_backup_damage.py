@@ -6,8 +6,8 @@ from itertools import product
 
 import pytest
 
-from raftkafka.broker.backup.controller import rounds
-from raftkafka.broker.backup.controller import verification as verifying
+from raftkafka.broker.backup.controller import point_chain, rounds
+from raftkafka.broker.backup.controller.damage_check import DamageCheck
 from raftkafka.broker.backup.leader import upload as saving
 from raftkafka.client import Admin, ApiError, ErrorCode, Producer, TopicPartition
 from raftkafka.model.backup import RestoreState
@@ -62,7 +62,7 @@ async def test_each_kind_of_object_is_named_with_the_newest_point_that_does_not_
         await lost.create_topic("t")
         await write(lost, "t", range(5))
         sound_ms = await until_saved(admin)
-        monkeypatch.setattr(rounds, "LEDGER_MIN_BYTES", 0)
+        monkeypatch.setattr(point_chain, "LEDGER_MIN_BYTES", 0)
         await lost.create_topic("tiered", configs=TIERED)
         await write(lost, "tiered", range(100, 140))
         await write(lost, "t", [5])
@@ -106,12 +106,12 @@ async def test_each_kind_of_object_is_named_with_the_newest_point_that_does_not_
 
 async def test_a_cluster_uploads_again_what_its_verification_finds_damaged(tmp_path, monkeypatch):
     monkeypatch.setattr(rounds, "MERGE_EVERY", 1_000_000)
-    monkeypatch.setattr(rounds, "LEDGER_MIN_BYTES", 0)
+    monkeypatch.setattr(point_chain, "LEDGER_MIN_BYTES", 0)
     properties = {**with_backup(tmp_path), **KEEPS_OBJECTS}
     async with Cluster(nodes=3, properties=properties, topics=["t"]) as cluster, Admin(cluster.bootstrap) as admin:
         await write(cluster, "t", range(10))
         await until_saved(admin)
-        monkeypatch.setattr(rounds, "LEDGER_MIN_BYTES", 1 << 30)
+        monkeypatch.setattr(point_chain, "LEDGER_MIN_BYTES", 1 << 30)
         for number, pattern in enumerate(["*.ledger", "*.data"]):
             await until_saved(admin)
             for each in tmp_path.glob(f"*/backup/{pattern}"):
@@ -125,7 +125,7 @@ async def test_a_cluster_uploads_again_what_its_verification_finds_damaged(tmp_p
 
 
 async def test_points_that_are_dropped_during_a_verification_are_no_damage(tmp_path, monkeypatch):
-    check = verifying._Verification._check
+    check = DamageCheck.run
 
     async def late(self, ids, **options):
         async def is_dropped():
@@ -134,7 +134,7 @@ async def test_points_that_are_dropped_during_a_verification_are_no_damage(tmp_p
         await eventually(is_dropped, "the oldest point is deleted")
         await check(self, ids, **options)
 
-    monkeypatch.setattr(verifying._Verification, "_check", late)
+    monkeypatch.setattr(DamageCheck, "run", late)
     properties = {**with_backup(tmp_path), "backup.retention.ms": "1000"}
     async with Cluster(properties=properties, topics=["t"]) as cluster, Admin(cluster.bootstrap) as admin:
         await until_saved(admin)

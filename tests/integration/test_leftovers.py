@@ -199,7 +199,7 @@ async def test_a_node_stops_its_rounds_its_restore_and_its_verification(tmp_path
         is_verifying.set()
         yield await asyncio.Event().wait()
 
-    monkeypatch.setattr("raftkafka.broker.backup.controller.verification.downloaded", never_downloaded)
+    monkeypatch.setattr("raftkafka.broker.backup.controller.damage_check.downloaded", never_downloaded)
     async with Cluster(topics=[STAYS], properties=with_backup(store)) as cluster, Admin(cluster.bootstrap) as admin:
         async with Producer(cluster.bootstrap) as producer:
             await producer.send_and_wait(STAYS, b"value")

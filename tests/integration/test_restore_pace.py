@@ -9,7 +9,8 @@ import pytest
 
 from raftkafka.broker.backup.leader import fill as filling
 from raftkafka.broker.backup.leader import upload as saving
-from raftkafka.broker.backup.reader import Reader
+from raftkafka.broker.backup.leader.log_fill import LogFill
+from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.client import Admin, Producer
 from raftkafka.testing import Cluster
 from tests.support.backups import restore, until_saved, with_backup
@@ -40,7 +41,7 @@ async def assert_restored(cluster, admin):
 
 
 async def test_downloads_that_outlast_a_step_are_not_repeated(saved, monkeypatch):
-    get, requests = Reader.get, Counter()
+    get, requests = BackupReader.get, Counter()
 
     async def slow_get(reader, name, span):
         requests[name] += 1
@@ -48,13 +49,13 @@ async def test_downloads_that_outlast_a_step_are_not_repeated(saved, monkeypatch
         return await get(reader, name, span)
 
     monkeypatch.setattr(filling, "STEP_S", 0.05)
-    monkeypatch.setattr(Reader, "get", slow_get)
+    monkeypatch.setattr(BackupReader, "get", slow_get)
     await assert_restored(*saved)
     assert list(requests.values()) == [1] * RECORDS
 
 
 async def test_a_node_waits_for_the_followers_of_all_its_logs_together(saved, monkeypatch):
-    append, logs, ahead = filling._Fill.append, {}, []
+    append, logs, ahead = LogFill.append, {}, []
 
     def watched_append(fill, piece, content):
         own = logs.setdefault(fill.partition.leader_id, set())
@@ -63,6 +64,6 @@ async def test_a_node_waits_for_the_followers_of_all_its_logs_together(saved, mo
         append(fill, piece, content)
 
     monkeypatch.setattr(filling, "UNCOMMITTED_BYTES", 0)
-    monkeypatch.setattr(filling._Fill, "append", watched_append)
+    monkeypatch.setattr(LogFill, "append", watched_append)
     await assert_restored(*saved)
     assert ahead == [0] * RECORDS

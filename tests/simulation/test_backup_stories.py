@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import replace
 
-from raftkafka.broker.backup.leader import cut as cutting
+from raftkafka.broker.backup.leader import compaction_brake
 from raftkafka.storage.backup import thinning
 from tests.simulation.backup.clients import STATES, Transactor
 from tests.simulation.backup.scenario import make_world
@@ -90,7 +90,7 @@ def test_a_transaction_that_commits_after_the_cut_supersedes_no_value_before_tha
 
 
 def test_a_leader_that_has_replicated_a_compacted_log_does_not_hide_a_deletion(monkeypatch):
-    monkeypatch.setattr(cutting, "BRAKE_S", 0.0)
+    monkeypatch.setattr(compaction_brake, "BRAKE_S", 0.0)
 
     async def tell(story):
         world, (leader, heir, _) = story.world, story.partition().replicas

@@ -22,8 +22,8 @@ from benchmarks.stalls.contents import (
 from benchmarks.stalls.links import breadth, demand
 from benchmarks.stalls.row import Row, ask, in_protocols, job, nothing
 from benchmarks.stalls.scene import BACKUP, OBJECTS, PATIENCE_MS, Scene
+from raftkafka.broker.backup.controller.group_offsets import PARTS_MAX
 from raftkafka.broker.backup.controller.leader_requests import JOBS_MAX
-from raftkafka.broker.backup.group_offsets import PARTS_MAX
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.api import backup_steps as steps
 from raftkafka.model.api.backup import CancelRestore, DescribeBackup, ListBackups, RestoreBackup, VerifyBackup

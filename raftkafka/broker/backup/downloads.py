@@ -1,4 +1,8 @@
-"""Downloads and checks pieces ahead of their use, within a bounded memory. Neighbours share a request. Layer 3."""
+"""Downloads *pieces*, which are byte ranges of a backup's objects, ahead of their use, and verifies their checksums.
+
+Layer 3. Pieces that lie close together in an object share a request. Invariant: the memory of the pieces that are
+downloaded ahead is bounded.
+"""
 
 from __future__ import annotations
 
@@ -6,60 +10,120 @@ import asyncio
 from collections import deque
 from collections.abc import AsyncGenerator, Iterable, Iterator, Sequence
 from itertools import repeat
-from typing import Final, TypeVar
+from typing import Final, Generic, NamedTuple, TypeVar
 
 from crc32c import crc32c
 
-from raftkafka.broker.backup.reader import Reader
+from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.fetch.records import keep_freed_buffers
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.backup_steps import Piece
 from raftkafka.ports.object_store import BadObjectError, Content, StoreError
 
-AHEAD_BYTES, REQUEST_BYTES, PIECE_BYTES = 80 << 20, 1 << 20, 32 << 10
-"""Each request and each piece counts with a size of its own, which limits their numbers too."""
+AHEAD_BYTES: Final = 80 << 20
+"""The budget of the pieces that are requested and not yet used."""
+REFILL_BELOW: Final = 0.8
+"""New requests begin only below this share of the budget. Many pieces are then taken at once, and can share requests."""
+REQUEST_BYTES: Final = 1 << 20
+"""What each request costs of the budget, which limits their number."""
+PIECE_BYTES: Final = 32 << 10
+"""What each piece costs besides its size, which limits their number."""
 GAP_BYTES: Final = 128 << 10
-"""Downloading so much in vain is cheaper than another request."""
+"""Downloading so much in vain between two pieces is cheaper than another request."""
 
 _T = TypeVar("_T")
-_Reading = asyncio.Future[Iterator[Content | StoreError]]
+
+
+class _Request:
+    """One request for a range of an object. `pieces` may grow until the caller next yields to the event loop."""
+
+    def __init__(self, reader: BackupReader, first: Piece) -> None:
+        self.pieces = [first]
+        self.outcomes = asyncio.ensure_future(_download(reader, self.pieces))
+
+    def gap_before(self, piece: Piece) -> int:
+        """The bytes between the end of this request and `piece`. Negative if the piece begins earlier."""
+        last = self.pieces[-1]
+        return piece.position - (last.position + last.size)
+
+
+class _Requested(NamedTuple, Generic[_T]):
+    """A piece that is requested and not yet used."""
+
+    label: _T
+    piece: Piece
+    request: _Request
+    cost_bytes: int
 
 
 async def downloaded(
-    reader: Reader, wanted: Iterable[tuple[_T, Piece]]
+    reader: BackupReader, wanted: Iterable[tuple[_T, Piece]]
 ) -> AsyncGenerator[tuple[_T, Piece, Content | StoreError], None]:
-    """The content or the failure of each piece, in order. `wanted` is read lazily. The caller closes the generator."""
-    ahead, left, size = deque[tuple[_T, Piece, _Reading, int]](), iter(wanted), 0
+    """Yield the caller's label, the piece, and its content or its failure, in the order of `wanted`.
+
+    `wanted` is read lazily. The caller closes the generator, which cancels the remaining requests.
+    """
+    remaining = iter(wanted)
+    ahead: deque[_Requested[_T]] = deque()
+    ahead_bytes = 0
     keep_freed_buffers()
     try:
         while True:
-            # A group may grow until its task begins, so many pieces are taken at once.
-            newest, takes = dict[str, tuple[list[Piece], _Reading, int]](), size < 0.8 * AHEAD_BYTES
-            while takes and size < AHEAD_BYTES and (each := next(left, None)) is not None:
-                piece, (group, reading, end) = each[1], newest.get(each[1].name, ([], None, 0))
-                if reading is None or not 0 <= (extra := piece.position - end) <= GAP_BYTES:
-                    reading, extra = asyncio.ensure_future(_read(reader, group := [])), REQUEST_BYTES
-                newest[piece.name] = group, reading, piece.position + piece.size
-                group.append(piece)
-                ahead.append((*each, reading, piece.size + extra + PIECE_BYTES))
-                size += ahead[-1][3]
+            if ahead_bytes < REFILL_BELOW * AHEAD_BYTES:
+                for requested in _request_more(reader, remaining, budget_bytes=AHEAD_BYTES - ahead_bytes):
+                    ahead.append(requested)
+                    ahead_bytes += requested.cost_bytes
             if not ahead:
                 return
-            owner, piece, reading, _ = ahead[0]
-            yield owner, piece, await in_slices((await reading).__next__)
-            size -= ahead.popleft()[3]
+            first = ahead[0]
+            outcomes = await first.request.outcomes
+            yield first.label, first.piece, await in_slices(outcomes.__next__)
+            ahead.popleft()
+            ahead_bytes -= first.cost_bytes
     finally:
-        for _, _, reading, _ in ahead:
-            reading.cancel()
-        await asyncio.gather(*[reading for _, _, reading, _ in ahead], return_exceptions=True)
+        unused = [each.request.outcomes for each in ahead]
+        for future in unused:
+            future.cancel()
+        await asyncio.gather(*unused, return_exceptions=True)
 
 
-async def _read(reader: Reader, group: Sequence[Piece]) -> Iterator[Content | StoreError]:
-    name, start = group[0].name, group[0].position
+def _request_more(
+    reader: BackupReader, remaining: Iterator[tuple[_T, Piece]], *, budget_bytes: int
+) -> Iterator[_Requested[_T]]:
+    """Take pieces from `remaining` and request them, until the budget is used up."""
+    last_requests: dict[str, _Request] = {}
+    for label, piece in remaining:
+        request = last_requests.get(piece.name)
+        if request is not None and 0 <= request.gap_before(piece) <= GAP_BYTES:
+            overhead_bytes = request.gap_before(piece)
+            request.pieces.append(piece)
+        else:
+            overhead_bytes = REQUEST_BYTES
+            request = _Request(reader, piece)
+            last_requests[piece.name] = request
+        cost_bytes = piece.size + PIECE_BYTES + overhead_bytes
+        yield _Requested(label=label, piece=piece, request=request, cost_bytes=cost_bytes)
+        budget_bytes -= cost_bytes
+        if budget_bytes <= 0:
+            return
+
+
+async def _download(reader: BackupReader, pieces: Sequence[Piece]) -> Iterator[Content | StoreError]:
+    """The outcome for each of these pieces of one object. A checksum is computed only when its piece is taken."""
+    first = pieces[0]
+    last = pieces[-1]
     try:
-        content = memoryview(await reader.get(name, range(start, group[-1].position + group[-1].size)))
+        content = await reader.get(first.name, range(first.position, last.position + last.size))
     except StoreError as error:
         return repeat(error)
-    damaged = BadObjectError(f"the object {reader.store.describe(name)} is damaged: a checksum is wrong")
-    parts = ((each, content[each.position - start :][: each.size]) for each in group)
-    return (part if (len(part), crc32c(part)) == (each.size, each.crc) else damaged for each, part in parts)
+    return _verified(memoryview(content), pieces, description=reader.store.describe(first.name))
+
+
+def _verified(content: memoryview, pieces: Sequence[Piece], *, description: str) -> Iterator[Content | StoreError]:
+    for piece in pieces:
+        start = piece.position - pieces[0].position
+        part = content[start : start + piece.size]
+        if len(part) == piece.size and crc32c(part) == piece.crc:
+            yield part
+        else:
+            yield BadObjectError(f"the object {description} is damaged: a checksum is wrong")

@@ -1,6 +1,10 @@
-"""Reads the backups in a store: their points, and the batches that these refer to.
+"""Reads the backups in a store: their restore points, and the batches that these refer to.
 
-Layer 3. Invariant: it writes and deletes nothing (O10). The methods raise StoreError.
+A store may have the backups of several clusters, each under its own *prefix*. A restore point has a *trail* for each
+partition, which says where its batches are. It stores the trails as a difference to a *ledger*, which is a full copy of
+earlier ones.
+
+Layer 3. Invariant: the reader writes and deletes nothing (O10). Each read counts as progress of the job that makes it.
 """
 
 from __future__ import annotations
@@ -20,101 +24,151 @@ from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.settings.values import LogSettings
 from raftkafka.ports.object_store import BadObjectError, Content, ObjectStore, StoreError
 from raftkafka.storage.backup import names, points
-from raftkafka.storage.backup.names import PointId
+from raftkafka.storage.backup.names import ObjectId, PointId
 from raftkafka.storage.backup.points import Ledger, Point
 from raftkafka.storage.backup.trail import Extent, Trail
 from raftkafka.storage.tier import formats
 from raftkafka.storage.tier.names import directory_of
 
-ATTEMPTS: Final = 20
-"""So many of the newest points may be damaged before a backup counts as unreadable."""
+DAMAGED_POINTS_MAX: Final = 20
+"""If so many of its newest restore points are damaged, a backup counts as unreadable."""
 
 
 class Catalog(NamedTuple):
-    """The points of one cluster, oldest first. `newest` is the newest readable one, without its trails."""
+    """An overview of one cluster's backup."""
 
     prefix: str
     ids: Sequence[PointId]
+    """The restore points that the backup keeps, oldest first. The last ones may be damaged."""
     newest: Point
+    """The newest readable restore point, without its trails."""
 
 
-class Reader:
-    """If the store `is_own`, it is the node's, and stays open."""
+class BackupReader:
+    """Read access to the backups in one store. The methods raise StoreError, and BadObjectError for a damaged object."""
 
     def __init__(self, store: ObjectStore, settings: Callable[[], LogSettings], *, is_own: bool) -> None:
-        self.store, self.is_own = store, is_own
+        self.store = store
+        self.is_own = is_own
+        """Whether the store is the node's own, which stays open when the reader closes."""
         self._settings = settings
-        self._objects = Objects(store, cache_bytes=1, prefix=str, settings=settings)
+        # The reader caches no records, and each call names its prefix.
+        self._objects = Objects(store, cache_bytes=1, prefix=lambda: "", settings=settings)
         self._ledger = Ledger()
+        """The ledger that was read last. Many restore points in a row have the same."""
 
     async def aclose(self) -> None:
         await self._objects.lists.stop()
         if not self.is_own:
             self.store.close()
 
-    async def listed(self, prefix: str = "") -> dict[str, list[PointId]]:
-        """The points of one cluster or of all, oldest first. Some are no longer kept, and wait for their deletion."""
+    async def list_points(self, prefix: str = "") -> dict[str, list[PointId]]:
+        """The restore points under one prefix or under all, by prefix and oldest first.
+
+        Some are no longer kept, and only wait for their deletion. `catalog` leaves these out.
+        """
         found: dict[str, list[PointId]] = {}
         async for page in self.store.list(f"{names.POINTS}/{prefix}".rstrip("/")):
             await sleep(0)
             runner.progressed()
-            for owner, point_id in filter(None, map(names.parse_point, page)):
-                found.setdefault(owner, []).append(point_id)
+            for name in page:
+                parsed = names.parse_point(name)
+                if parsed is not None:
+                    owner, point_id = parsed
+                    found.setdefault(owner, []).append(point_id)
         return {owner: sorted(ids) for owner, ids in sorted(found.items())}
 
     async def catalog(self, prefix: str, listed: Sequence[PointId]) -> Catalog:
-        """`listed` is not empty. The catalog includes the damaged ones among its last points."""
-        for at in reversed(range(len(listed))):
+        """Read the newest of the `listed` restore points that is not damaged. There must be at least one."""
+        oldest_tried = max(0, len(listed) - DAMAGED_POINTS_MAX)
+        at = len(listed) - 1
+        while True:
             try:
-                newest, _ = await self._head(prefix, listed[at])
-                return Catalog(prefix, [*newest.kept, *listed[at + 1 :]], newest)
+                newest, _ = await self._point_without_trails(prefix, listed[at])
             except BadObjectError:
-                if not at or at <= len(listed) - ATTEMPTS:
+                if at == oldest_tried:
                     raise
-        raise ValueError(prefix)
-
-    async def _head(self, prefix: str, point_id: PointId) -> tuple[Point, bytes]:
-        try:
-            return await self._objects.get(name := point_id.name(prefix), points.decode)
-        except UnknownCommandError:
-            raise StoreError(f"{self.store.describe(name)} is from a later release; upgrade this cluster") from None
+                at -= 1
+            else:
+                damaged = listed[at + 1 :]
+                return Catalog(prefix=prefix, ids=[*newest.kept, *damaged], newest=newest)
 
     async def point(self, prefix: str, point_id: PointId) -> Point:
-        point, trails = await self._head(prefix, point_id)
+        """Read a restore point with its ledger and its trails."""
+        point, encoded_trails = await self._point_without_trails(prefix, point_id)
+        ledger = self._ledger
+        if ledger.parts != point.ledger.parts:
+            ledger = await self._read_ledger(prefix, point.ledger.parts)
+            self._ledger = ledger
+        trails = await in_slices(points.decode_trails, encoded_trails, ledger.trails)
+        return point._replace(ledger=ledger, trails=trails)
+
+    async def _point_without_trails(self, prefix: str, point_id: PointId) -> tuple[Point, bytes]:
+        name = point_id.name(prefix)
+        try:
+            decoded = await self._objects.get(name, points.decode)
+        except UnknownCommandError:
+            raise StoreError(f"{self.store.describe(name)} is from a later release; upgrade this cluster") from None
         runner.progressed()
-        if (ledger := self._ledger).parts != (parts := point.ledger.parts):
-            found = [await self._objects.get(names.name_of(prefix, it, names.LEDGER), formats.unseal) for it in parts]
-            base = await in_slices(points.decode_trails, b"".join(found), {}) if parts else {}
-            ledger = self._ledger = Ledger(parts, base)
-        return point._replace(ledger=ledger, trails=await in_slices(points.decode_trails, trails, ledger.trails))
+        return decoded
+
+    async def _read_ledger(self, prefix: str, parts: Sequence[ObjectId]) -> Ledger:
+        if not parts:
+            return Ledger(parts=parts)
+        contents = []
+        for part in parts:
+            contents.append(await self._objects.get(names.name_of(prefix, part, names.LEDGER), formats.unseal))
+            runner.progressed()
+        trails = await in_slices(points.decode_trails, b"".join(contents), {})
+        return Ledger(parts=parts, trails=trails)
 
     async def pieces(
         self, prefix: str, key: TopicIdPartition, trail: Trail, offset: int
     ) -> AsyncGenerator[Piece, None]:
-        """What a restore reads from `offset` on. A piece may also have batches before that offset, or beyond the trail."""
+        """The byte ranges that have a partition's batches from `offset` on: first in its remote log, then in its extents.
+
+        A piece may also have batches before that offset, or beyond the trail's end.
+        """
         offset = max(offset, trail.start)
-        if trail.head.manifest and offset < min(trail.head.end, trail.end):
+        head = trail.head  # The state of the partition's remote log, if it is tiered.
+        if head.manifest and offset < min(head.end, trail.end):
             directory = directory_of(prefix, key)
-            async for chunk in self._objects.walk(directory, trail.head.manifest, offset):
-                if chunk.start >= trail.end:
+            async for entry in self._objects.walk(directory, head.manifest, offset):
+                if entry.start >= trail.end:
                     return
-                if not chunk.is_page:
-                    index = await loaded(partial(self._objects.index, directory, chunk))
-                    for it in formats.after(index.blocks, offset):
-                        name, where = key_of(directory, chunk, it)[0], {"start": it.start, "end": it.end}
-                        yield Piece(name=name, position=it.position, size=it.size, crc=it.crc, **where)
+                if entry.is_page:
+                    continue  # A page only lists remote segments, which the walk visits too.
+                index = await loaded(partial(self._objects.index, directory, entry))
+                runner.progressed()
+                for block in formats.after(index.blocks, offset):
+                    name, _ = key_of(directory, entry, block)
+                    yield Piece(
+                        name=name,
+                        position=block.position,
+                        size=block.size,
+                        crc=block.crc,
+                        start=block.start,
+                        end=block.end,
+                    )
         for extent in trail.extents(trail.count_until(offset)):
             if extent.size:
                 yield piece_of(prefix, extent)
 
     async def get(self, name: str, span: range) -> Content:
-        """Within the node's rate. The caller checks the bytes."""
+        """Download a range of an object's bytes, within the node's rate limit. The caller checks them."""
         await self._objects.downloaded.admit(len(span), self._settings().remote_fetch_bytes_per_s)
         content = await self.store.get(name, span)
         runner.progressed()
         return content
 
 
-def piece_of(prefix: str, it: Extent) -> Piece:
-    name = names.name_of(prefix, (it.generation, it.token))
-    return Piece(name=name, position=it.position, size=it.size, crc=it.crc, start=it.start, end=it.end)
+def piece_of(prefix: str, extent: Extent) -> Piece:
+    """The byte range that has an extent's batches."""
+    return Piece(
+        name=names.name_of(prefix, extent.object_id),
+        position=extent.position,
+        size=extent.size,
+        crc=extent.crc,
+        start=extent.start,
+        end=extent.end,
+    )

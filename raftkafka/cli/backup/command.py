@@ -1,24 +1,28 @@
-"""The subcommands of `rk backup`. Layer 5."""
+"""The subcommands of `rk backup`. Layer 5.
+
+The controller does all the work, so each command sends requests and prints the responses. A "point" in the help and in the
+output is a restore point: one moment to which a backup can bring the cluster back.
+"""
 
 from __future__ import annotations
 
-import time
 from asyncio import CancelledError
 from contextlib import closing
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 import click
 
 from raftkafka.cli.admin import ask
 from raftkafka.cli.backup import report
+from raftkafka.cli.backup.following import HINT, follow
 from raftkafka.cli.backup.source import not_empty, source_of, source_options
 from raftkafka.cli.consume.times import Time
 from raftkafka.cli.ending import FAILED
 from raftkafka.cli.live_line import LiveLine
 from raftkafka.cli.options import cluster_options
-from raftkafka.cli.output import as_json, counted, say, sentence, show
-from raftkafka.model.api.backup import DescribeBackupResponse, DescribedRestore, VerifyBackupResponse
+from raftkafka.cli.output import as_json, counted, say, show
+from raftkafka.model.api.backup import DescribeBackupResponse, VerifyBackupResponse
 from raftkafka.model.backup import RestoreReport, RestoreState
 from raftkafka.model.disk_room import size_text
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -26,21 +30,25 @@ from raftkafka.model.errors import ApiError, ErrorCode
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
 
-_PERSISTS_S: Final = 2.0
-"""A shorter problem is not shown: new partitions, for example, have no leader for a moment."""
-_HINT: Final = "follow it with `rk backup status --wait`, or end it with `rk backup cancel`"
-_HINTS: Final = {
-    ErrorCode.RESOURCE_NOT_FOUND: "see `rk backup status`",
-    ErrorCode.KAFKA_STORAGE_ERROR: "put the object back, or run `rk backup cancel` and find a point with `rk backup verify`",
-    ErrorCode.CLUSTER_AUTHORIZATION_FAILED: f"restored ACLs may apply, and the restore goes on; as another user, {_HINT}",
-}
-
 _at_option: Final = click.option(
     "--at",
     metavar="TIME",
     type=Time(),
     help="Use the newest point up to this time: 2024-05-31T13:30:00Z (UTC if it has no zone), or 90m for 90 minutes ago.",
 )
+
+
+class _Outcome(NamedTuple):
+    """How far `rk backup restore` has come. `report` is the plan, until the restore is done."""
+
+    state: Literal["planned", "running", "done"]
+    restore_id: str | None
+    report: RestoreReport
+
+
+def _at_ms(at: int | None) -> int:
+    """The value of --at as the requests take it: -1 asks for no particular time."""
+    return -1 if at is None else at
 
 
 @click.group(no_args_is_help=True)
@@ -63,8 +71,9 @@ def status(wait: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> No
         if not wait or found.restore is None or found.restore.state is not RestoreState.RUNNING:
             return found
         try:
-            await _follow(admin, found.restore.restore_id)
+            await follow(admin, found.restore.restore_id)
         except ApiError as error:
+            # The status below shows a restore that is cancelled or stuck.
             if error.code not in (ErrorCode.RESOURCE_NOT_FOUND, ErrorCode.KAFKA_STORAGE_ERROR):
                 raise
         return await admin.describe_backup()
@@ -82,7 +91,8 @@ def list_points(shows_all: bool, bootstrap_server: str, timeout_ms: int, json: b
     backups = ask(bootstrap_server, timeout_ms, lambda admin: admin.list_backups(source))
     if json:
         as_json({"backups": [report.document(each) for each in backups]})
-    for each in () if json else backups:
+        return
+    for each in backups:
         report.show_points(each, shows_all=shows_all)
 
 
@@ -94,17 +104,22 @@ def verify(at: int | None, bootstrap_server: str, timeout_ms: int, json: bool, *
 
     With --at, it goes back from that point to the first sound one. Exits with 1 if an object is missing or damaged.
     """
-    source, at_ms = source_of(**options), -1 if at is None else at
+    source = source_of(**options)
 
-    def tell(it: VerifyBackupResponse) -> None:
-        live.report(f"{it.checked_points} of {counted(it.points, 'point')} checked, {size_text(it.checked_bytes)} read")
+    def on_progress(so_far: VerifyBackupResponse) -> None:
+        points = f"{so_far.checked_points} of {counted(so_far.points, 'point')}"
+        live.report(f"{points} checked, {size_text(so_far.checked_bytes)} read")
+
+    async def run(admin: Admin) -> VerifyBackupResponse:
+        return await admin.verify_backup(source, at_ms=_at_ms(at), on_progress=on_progress)
 
     with closing(LiveLine()) as live:
-        found = ask(bootstrap_server, timeout_ms, lambda it: it.verify_backup(source, at_ms=at_ms, on_progress=tell))
-    show(report.document(found) if json else report.verified(found))
-    if found.damaged_objects:
-        say(f"the backup has {counted(found.damaged_objects, 'damaged object')}")
-    return FAILED if found.damaged_objects else 0
+        result = ask(bootstrap_server, timeout_ms, run)
+    show(report.document(result) if json else report.verified(result))
+    if result.damaged_objects:
+        say(f"the backup has {counted(result.damaged_objects, 'damaged object')}")
+        return FAILED
+    return 0
 
 
 @backup.command()
@@ -134,34 +149,49 @@ def restore(
     """
     if new_name and not topic:
         raise click.UsageError("--as needs --topic", click.get_current_context())
-    source, at_ms, plan = source_of(**options), -1 if at is None else at, RestoreReport()
-    names = {"topic": topic, "new_name": new_name}
+    source = source_of(**options)
+    plan = RestoreReport()  # It stays empty until the controller has sent one.
 
-    def on_plan(found: RestoreReport) -> bool:
+    def on_plan(received: RestoreReport) -> bool:
+        """Show the plan, and say whether to carry it out."""
         nonlocal plan
-        plan = found
+        plan = received
         if not json:
             show(report.restore("plan: restore", topic, new_name, plan))
         return not dry_run
 
-    async def run(admin: Admin) -> tuple[str | None, RestoreReport | None]:
+    async def run(admin: Admin) -> _Outcome:
         try:
-            begun = await admin.restore_backup(source, at_ms=at_ms, allows_partial=partial, on_plan=on_plan, **names)
+            restore_id = await admin.restore_backup(
+                source, at_ms=_at_ms(at), topic=topic, new_name=new_name, allows_partial=partial, on_plan=on_plan
+            )
         except CancelledError:
-            say(f"the restore may have begun; {_HINT}" if plan.time_ms else "nothing was changed")
+            say(f"the restore may have begun; {HINT}" if plan.time_ms else "nothing was changed")
             raise
-        return begun, None if begun is None or no_wait else await _follow(admin, begun)
+        if restore_id is None:
+            return _Outcome(state="planned", restore_id=None, report=plan)
+        if no_wait:
+            return _Outcome(state="running", restore_id=restore_id, report=plan)
+        return _Outcome(state="done", restore_id=restore_id, report=await follow(admin, restore_id))
 
-    restore_id, done = ask(bootstrap_server, timeout_ms, run)
+    outcome = ask(bootstrap_server, timeout_ms, run)
     if json:
-        state = "done" if done else "running" if restore_id else "planned"
-        names["new_name"] = new_name or topic
-        as_json({"restore_id": restore_id, "state": state, **names, "report": report.document(done or plan)})
-    elif done is not None:
-        news = replace(done, notes=tuple([each for each in done.notes if each not in plan.notes]))
-        show(report.restore("restored", topic, new_name, news, has_groups=True))
+        as_json(
+            {
+                "restore_id": outcome.restore_id,
+                "state": outcome.state,
+                "topic": topic,
+                "new_name": new_name or topic,
+                "report": report.document(outcome.report),
+            }
+        )
+    elif outcome.state == "done":
+        new_notes = tuple([note for note in outcome.report.notes if note not in plan.notes])
+        show(report.restore("restored", topic, new_name, replace(outcome.report, notes=new_notes), has_groups=True))
+    elif outcome.state == "running":
+        show([f"the restore has begun; {HINT}"])
     else:
-        show(["nothing was changed" if dry_run else f"the restore has begun; {_HINT}"])
+        show(["nothing was changed"])
 
 
 @backup.command()
@@ -178,29 +208,3 @@ def cancel(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
 
     restore_id = ask(bootstrap_server, timeout_ms, end)
     show({"restore_id": restore_id, "state": "cancelled"} if json else ["the restore is cancelled"])
-
-
-async def _follow(admin: Admin, restore_id: str) -> RestoreReport:
-    sound_s, told = time.monotonic(), None
-
-    def tell(problem: str | None) -> None:
-        nonlocal sound_s, told
-        if problem is None:
-            sound_s, told = time.monotonic(), None
-        elif problem != told and time.monotonic() - sound_s >= _PERSISTS_S:
-            live.say(f"waiting: {problem}")
-            sound_s, told = time.monotonic(), problem
-
-    def on_progress(found: DescribedRestore) -> None:
-        live.report(report.progress(found))
-        tell(found.problem)
-
-    with closing(LiveLine()) as live:
-        try:
-            return await admin.wait_for_restore(restore_id, on_progress, lambda error: tell(sentence(error)))
-        except CancelledError:
-            live.say(f"the restore goes on; {_HINT}")
-            raise
-        except ApiError as error:
-            hint = _HINTS.get(error.code, f"the restore goes on; {_HINT}")
-            raise ApiError(error.code, f"{error.message.rstrip('.')}; {hint}") from error

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 from datetime import UTC, datetime
 from enum import Enum
@@ -16,16 +16,138 @@ from raftkafka.model.disk_room import size_text
 from raftkafka.model.risks import age_text, last_point_text
 
 _NEWEST_SHOWN: Final = 10
+"""So many of the newest restore points are always listed."""
+_AGE_STEP: Final = 1.5
+"""An older restore point is listed if it has this multiple of the age of the one listed before."""
+_VERBS: Final = {RestoreState.RUNNING: "restoring", RestoreState.DONE: "restored", RestoreState.CANCELLED: "cancelled:"}
 
 
 def document(value: Any) -> dict[str, object]:
-    """An unknown number is null, and a state is a word."""
+    """A response, or a part of one, for JSON. It has no error fields, an unknown number is null, and a state is a word."""
+    return asdict(value, dict_factory=_json_fields)
 
-    def plain(fields: list[tuple[str, Any]]) -> dict[str, object]:
-        kept = [(name, it) for name, it in fields if not name.startswith("error_")]
-        return {name: it.name.lower() if isinstance(it, Enum) else None if it == -1 else it for name, it in kept}
 
-    return asdict(value, dict_factory=plain)
+def _json_fields(fields: list[tuple[str, Any]]) -> dict[str, object]:
+    return {name: _json_value(value) for name, value in fields if not name.startswith("error_")}
+
+
+def _json_value(value: object) -> object:
+    if isinstance(value, Enum):
+        return value.name.lower()
+    if value == -1:
+        return None
+    return value
+
+
+def status(backup: api.DescribeBackupResponse) -> Iterator[str]:
+    """The lines of `rk backup status`."""
+    if backup.is_enabled:
+        interval = age_text(backup.interval_ms)
+        yield f"backup: on, to {backup.url}, every {interval}, kept for {age_text(backup.retention_ms)}"
+    else:
+        yield "backup: off"
+
+    if backup.is_enabled or backup.age_ms >= 0:
+        text = last_point_text(backup)
+        if backup.age_ms != backup.complete_age_ms:
+            text += f"; a partial one is {age_text(backup.age_ms)} old"
+        yield text
+    if backup.problem:
+        yield f"problem: {backup.problem}"
+    if backup.restore is not None:
+        yield from _last_restore(backup.restore)
+
+
+def _last_restore(last: api.DescribedRestore) -> Iterator[str]:
+    is_done = last.state is RestoreState.DONE
+    yield from restore(_VERBS[last.state], last.topic, last.new_name, last.report, has_groups=is_done)
+    if last.state is RestoreState.RUNNING:
+        yield f"  {progress(last)}"
+    if last.problem:
+        verb = "cannot go on" if last.is_stuck else "waits"
+        yield f"  the restore {verb}: {last.problem}"
+
+
+def restore(verb: str, topic: str, new_name: str, report: RestoreReport, *, has_groups: bool = False) -> Iterator[str]:
+    """The lines on a restore of `topic`, or of everything if that is empty. Only a finished restore knows its groups."""
+    if not topic:
+        what = "everything"
+    elif new_name in ("", topic):
+        what = f"topic {topic}"
+    else:
+        what = f"topic {topic} as {new_name}"
+    when = f"{_time(report.time_ms)} ({_age(report.time_ms)} ago)"
+    yield f"{verb} {what} from the point {when} of cluster {report.cluster_id}"
+
+    contents = [counted(report.topics, "topic"), counted(report.partitions, "partition"), size_text(report.size_bytes)]
+    if has_groups:
+        contents.append(counted(report.groups, "group"))
+    if not topic:
+        contents += [counted(report.users, "user"), counted(report.acls, "ACL")]
+    yield "  " + ", ".join(contents)
+    for note in report.notes:
+        yield f"  note: {note}"
+
+
+def progress(running: api.DescribedRestore) -> str:
+    """One line on how far a restore is."""
+    plan = running.report
+    copied = size_text(min(running.copied_bytes, plan.size_bytes))
+    partitions = f"{running.finished_partitions} of {counted(plan.partitions, 'partition')}"
+    return f"{copied} of {size_text(plan.size_bytes)} copied, {partitions} done"
+
+
+def show_points(backup: api.ListedBackup, *, shows_all: bool) -> None:
+    """Print one cluster's backup for `rk backup list`: a summary, and a table of its restore points."""
+    name = backup.cluster_id
+    if backup.prefix != backup.cluster_id:
+        name += f" (prefix {backup.prefix})"
+    size = "a damaged newest point" if backup.size_bytes < 0 else size_text(backup.size_bytes)
+    summary = f"{counted(backup.topics, 'topic')}, {size}, {counted(len(backup.points), 'point')}"
+    line(printable(f"cluster {name}: {summary}"))
+
+    newest_first = backup.points[::-1]
+    shown = newest_first if shows_all else _selection(newest_first)
+    rows = [(_time(each.time_ms), _age(each.time_ms), "complete" if each.is_complete else "partial") for each in shown]
+    table(("TIME", "AGE", "STATE"), rows)
+    hidden = len(newest_first) - len(shown)
+    if hidden:
+        line(f"and {counted(hidden, 'point')} between these; --all lists them")
+
+
+def _selection(newest_first: Sequence[api.ListedPoint]) -> Sequence[api.ListedPoint]:
+    """The newest restore points, the newest complete one, the oldest, and ever fewer in between."""
+    newest_complete = next((each for each in newest_first if each.is_complete), None)
+    always = {*newest_first[:_NEWEST_SHOWN], newest_complete, newest_first[-1]}
+    newest_ms = newest_first[0].time_ms
+    shown = []
+    last_age_ms = 0
+    for point in newest_first:
+        age_ms = newest_ms - point.time_ms
+        if point in always or age_ms >= _AGE_STEP * last_age_ms:
+            shown.append(point)
+            last_age_ms = age_ms
+    return shown
+
+
+def verified(result: api.VerifyBackupResponse) -> Iterator[str]:
+    """The lines of `rk backup verify`."""
+    for damaged in result.damaged:
+        yield f"damaged: {damaged.problem}"
+        if damaged.spared_ms >= 0:
+            spared = f"the newest point that does not need it is {_time(damaged.spared_ms)}"
+        else:
+            spared = "no complete point can do without it"
+        yield f"  needed by {counted(damaged.points, 'point')}; {spared}"
+    unlisted = result.damaged_objects - len(result.damaged)
+    if unlisted:
+        yield f"and {counted(unlisted, 'other damaged object')}"
+
+    damage = counted(result.damaged_objects, "damaged object") if result.damaged_objects else "no damage"
+    size = size_text(result.checked_bytes)
+    yield f"checked {counted(result.points, 'point')} of cluster {result.cluster_id}, {size}: {damage}"
+    sound = "none" if result.sound_ms < 0 else _time(result.sound_ms)
+    yield f"the newest complete point without damage: {sound}"
 
 
 def _time(time_ms: int) -> str:
@@ -34,71 +156,3 @@ def _time(time_ms: int) -> str:
 
 def _age(time_ms: int) -> str:
     return age_text(max(0, round(time.time() * 1000) - time_ms))
-
-
-def status(found: api.DescribeBackupResponse) -> Iterator[str]:
-    every, kept = age_text(found.interval_ms), age_text(found.retention_ms)
-    yield f"backup: on, to {found.url}, every {every}, kept for {kept}" if found.is_enabled else "backup: off"
-    if found.is_enabled or found.age_ms >= 0:
-        partial = f"; a partial one is {age_text(found.age_ms)} old" if found.age_ms != found.complete_age_ms else ""
-        yield last_point_text(found) + partial
-    if found.problem:
-        yield f"problem: {found.problem}"
-    if (last := found.restore) is not None:
-        verb = {RestoreState.RUNNING: "restoring", RestoreState.DONE: "restored"}.get(last.state, "cancelled:")
-        yield from restore(verb, last.topic, last.new_name, last.report, has_groups=last.state is RestoreState.DONE)
-        if last.state is RestoreState.RUNNING:
-            yield f"  {progress(last)}"
-        if last.problem:
-            yield f"  the restore {'cannot go on' if last.is_stuck else 'waits'}: {last.problem}"
-
-
-def restore(verb: str, topic: str, new_name: str, it: RestoreReport, *, has_groups: bool = False) -> Iterator[str]:
-    what = f"topic {topic}{'' if new_name in ('', topic) else f' as {new_name}'}" if topic else "everything"
-    yield f"{verb} {what} from the point {_time(it.time_ms)} ({_age(it.time_ms)} ago) of cluster {it.cluster_id}"
-    parts = [counted(it.topics, "topic"), counted(it.partitions, "partition"), size_text(it.size_bytes)]
-    parts += [counted(it.groups, "group")] if has_groups else []
-    yield "  " + ", ".join(parts if topic else [*parts, counted(it.users, "user"), counted(it.acls, "ACL")])
-    yield from (f"  note: {each}" for each in it.notes)
-
-
-def progress(it: api.DescribedRestore) -> str:
-    copied, size = size_text(min(it.copied_bytes, it.report.size_bytes)), size_text(it.report.size_bytes)
-    return f"{copied} of {size} copied, {it.finished_partitions} of {counted(it.report.partitions, 'partition')} done"
-
-
-def show_points(backup: api.ListedBackup, *, shows_all: bool) -> None:
-    """Beyond the newest points, each row is half as old again as the one before, counted from the newest."""
-    size = "a damaged newest point" if backup.size_bytes < 0 else size_text(backup.size_bytes)
-    name = backup.cluster_id + ("" if backup.prefix == backup.cluster_id else f" (prefix {backup.prefix})")
-    line(
-        printable(f"cluster {name}: {counted(backup.topics, 'topic')}, {size}, {counted(len(backup.points), 'point')}")
-    )
-    points, shown = backup.points[::-1], list[api.ListedPoint]()
-    always = {*points[:_NEWEST_SHOWN], points[-1], next((each for each in points if each.is_complete), None)}
-    for each in points:
-        if (
-            shows_all
-            or each in always
-            or (points[0].time_ms - each.time_ms) >= 1.5 * (points[0].time_ms - shown[-1].time_ms)
-        ):
-            shown.append(each)
-    rows = [(_time(it.time_ms), _age(it.time_ms), "complete" if it.is_complete else "partial") for it in shown]
-    table(("TIME", "AGE", "STATE"), rows)
-    if hidden := len(points) - len(shown):
-        line(f"and {counted(hidden, 'point')} between these; --all lists them")
-
-
-def verified(found: api.VerifyBackupResponse) -> Iterator[str]:
-    for each in found.damaged:
-        yield f"damaged: {each.problem}"
-        spared = "no complete point can do without it"
-        if each.spared_ms >= 0:
-            spared = f"the newest point that does not need it is {_time(each.spared_ms)}"
-        yield f"  needed by {counted(each.points, 'point')}; {spared}"
-    if unlisted := found.damaged_objects - len(found.damaged):
-        yield f"and {counted(unlisted, 'other damaged object')}"
-    damage = counted(found.damaged_objects, "damaged object") if found.damaged_objects else "no damage"
-    size = size_text(found.checked_bytes)
-    yield f"checked {counted(found.points, 'point')} of cluster {found.cluster_id}, {size}: {damage}"
-    yield f"the newest complete point without damage: {'none' if found.sound_ms < 0 else _time(found.sound_ms)}"

@@ -1,4 +1,7 @@
-"""The options that say where a backup is. Layer 5. Files are read on this machine, so a request refers to none."""
+"""The options of `rk backup` that say where a backup is: --from, --from-config and --cluster.
+
+Layer 5. Files are read on this machine, so a request carries their contents and refers to none.
+"""
 
 from __future__ import annotations
 
@@ -13,69 +16,98 @@ from raftkafka.cli.options import Command, cluster_options
 from raftkafka.model.api.backup import BackupSource, StoreAccess
 from raftkafka.model.errors import ConfigurationError
 
-_STORE: Final = "object.store."
+_STORE_KEYS: Final = "object.store."
 
 
 def not_empty(context: click.Context, parameter: click.Parameter, value: str | None) -> str:
-    """An unset shell variable must not select the default, which may be another backup or all topics."""
+    """Refuse an empty value: an unset shell variable must not select the default, such as another backup or all topics."""
     if value == "":
         raise click.BadParameter("must not be empty")
     return value or ""
 
 
+_url_option: Final = click.option(
+    "--from",
+    "url",
+    metavar="URL",
+    callback=not_empty,
+    help="The store, or a directory.  [default: object.store.url of FILE, or of the nodes]",
+)
+_path_option: Final = click.option(
+    "--from-config",
+    "path",
+    metavar="FILE",
+    callback=not_empty,
+    help="object.store.* keys, as in a node's properties. It is read on this machine.",
+)
+_cluster_option: Final = click.option(
+    "--cluster", metavar="ID", callback=not_empty, help="The cluster whose backup is meant, if the store has several."
+)
+
+
 def source_options(command: Command) -> Command:
-    """The arguments of `source_of`, and `cluster_options`."""
-    command = cluster_options(command)
-    for names, metavar, text in (
-        (("--cluster",), "ID", "The cluster whose backup is meant, if the store has several."),
-        (
-            ("--from-config", "path"),
-            "FILE",
-            "object.store.* keys, as in a node's properties. It is read on this machine.",
-        ),
-        (("--from", "url"), "URL", "The store, or a directory.  [default: object.store.url of FILE, or of the nodes]"),
-    ):
-        command = click.option(*names, metavar=metavar, callback=not_empty, help=text)(command)
-    return command
+    """Give a command the arguments of `source_of`, and `cluster_options`."""
+    return _url_option(_path_option(_cluster_option(cluster_options(command))))
 
 
 def source_of(url: str, path: str, cluster: str) -> BackupSource:
-    """Raises ConfigurationError and OSError."""
-    if url and not re.match(r"\w+:", url):
+    """The source that the options name. An option that is not given is empty. Raises ConfigurationError and OSError."""
+    has_scheme = re.match(r"\w+:", url) is not None
+    if url and not has_scheme:
         url = f"file://{os.path.abspath(url)}"
     if not path:
         return BackupSource(url=url, cluster=cluster)
-    from raftkafka.cli.scripts.settings import read_file
-    from raftkafka.cli.security import client_properties
-    from raftkafka.model.settings.keys.tiering import KEYS
-    from raftkafka.model.text_files import text_of
 
-    given, known = client_properties(read_file(path)), {each.name for each in KEYS}
-    if not (keys := [each for each in given.untaken if each.startswith(_STORE)]):
-        raise ConfigurationError(f"{path}: has no {_STORE}* key")
-    if unknown := [each for each in keys if each not in known]:
-        raise given.error(unknown[0], "is not a setting")
-
-    def value(name: str) -> str:
-        return given.take(_STORE + name) or ""
-
-    def content(name: str) -> str:
-        try:
-            text = value(name) and text_of(Path(value(name)).read_bytes()).strip()
-        except ValueError as error:
-            raise given.error(_STORE + name, f"{value(name)} {error}") from None
-        except OSError as error:
-            raise given.error(_STORE + name, f"{value(name)} cannot be read: {error.strerror}") from None
-        if value(name) and not text:
-            raise given.error(_STORE + name, f"{value(name)} is empty")
-        return text
-
+    config = _StoreConfig(path)
     access = StoreAccess(
-        endpoint=value("endpoint"),
-        region=value("region"),
-        account=value("account"),
-        access_key=value("access.key"),
-        secret_key=value("secret.key") or content("secret.key.file"),
-        authorities=content("ca.file"),
+        endpoint=config.value("object.store.endpoint"),
+        region=config.value("object.store.region"),
+        account=config.value("object.store.account"),
+        access_key=config.value("object.store.access.key"),
+        secret_key=config.value("object.store.secret.key") or config.file_content("object.store.secret.key.file"),
+        authorities=config.file_content("object.store.ca.file"),
     )
-    return BackupSource(url=url or value("url"), cluster=cluster, access=None if access == StoreAccess() else access)
+    url = url or config.value("object.store.url")
+    if access == StoreAccess():
+        return BackupSource(url=url, cluster=cluster)  # The nodes' own credentials apply.
+    return BackupSource(url=url, cluster=cluster, access=access)
+
+
+class _StoreConfig:
+    """The `object.store.*` keys of a properties file. Its other keys are ignored, so a node's own file serves."""
+
+    def __init__(self, path: str) -> None:
+        # These modules are loaded only if a file is given.
+        from raftkafka.cli.scripts.settings import read_file
+        from raftkafka.cli.security import client_properties
+        from raftkafka.model.settings.keys.tiering import KEYS
+
+        self._properties = client_properties(read_file(path))
+        given = [key for key in self._properties.untaken if key.startswith(_STORE_KEYS)]
+        if not given:
+            raise ConfigurationError(f"{path}: has no {_STORE_KEYS}* key")
+        known = {each.name for each in KEYS}
+        for key in given:
+            if key not in known:
+                raise self._properties.error(key, "is not a setting")
+
+    def value(self, key: str) -> str:
+        """Empty if the key is not set."""
+        return self._properties.take(key) or ""
+
+    def file_content(self, key: str) -> str:
+        """The text of the file that `key` names. Empty if the key is not set."""
+        from raftkafka.model.text_files import text_of
+
+        path = self.value(key)
+        if not path:
+            return ""
+        try:
+            text = text_of(Path(path).read_bytes()).strip()
+        except ValueError as error:
+            raise self._properties.error(key, f"{path} {error}") from None
+        except OSError as error:
+            raise self._properties.error(key, f"{path} cannot be read: {error.strerror}") from None
+        if not text:
+            raise self._properties.error(key, f"{path} is empty")
+        return text

@@ -1,4 +1,7 @@
-"""Decisions about links and their topics. Layer 1, pure. The functions return commands, or raise ApiError."""
+"""Decisions about links and their topics. Layer 1, pure. The functions return commands, or raise ApiError.
+
+What links share with restores is in `closed_topics`, and can be imported from here too.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +13,6 @@ from raftkafka.metadata.commands import (
     AlterGroupConfigs,
     AlterTopicConfigs,
     Command,
-    CreateMirroredTopic,
-    CreateTopic,
     DeleteTopic,
     RemoveLink,
     SetLink,
@@ -20,19 +21,21 @@ from raftkafka.metadata.commands import (
 )
 from raftkafka.metadata.decide import mirror_replicas
 from raftkafka.metadata.decide.available_brokers import brokers_for
+from raftkafka.metadata.decide.closed_topics import create_mirror as create_mirror  # noqa: PLC0414 - exported
+from raftkafka.metadata.decide.closed_topics import is_of as is_of  # noqa: PLC0414 - exported
+from raftkafka.metadata.decide.closed_topics import moved as moved  # noqa: PLC0414 - exported
+from raftkafka.metadata.decide.closed_topics import topics_of as topics_of  # noqa: PLC0414 - exported
 from raftkafka.metadata.decide.new_partitions import decide_create_partitions
-from raftkafka.metadata.decide.topics import decide_create_topics, why_not_new
+from raftkafka.metadata.decide.topics import why_not_new
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, why_not_for_group, why_too_large
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.links import LINKS_MAX, Link, Mirror, follows, range_above
 from raftkafka.metadata.placement import EQUAL_SHARES, RandomSource, Shares
 from raftkafka.model.api.links import DeleteLink, LinkSettings, MirrorState
 from raftkafka.model.api.partitions import CreatePartitions, CreatePartitionsResponse, NewPartitions
-from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import LINK_MEMORY
-from raftkafka.model.ids import NO_TOPIC_ID, TimestampMs, TopicId
-from raftkafka.model.kafka_types import fitted
+from raftkafka.model.ids import TimestampMs, TopicId
 from raftkafka.model.settings.values import GroupSettings
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import why_illegal
@@ -44,15 +47,6 @@ def no_link(name: str) -> ApiError:
     return ApiError(ErrorCode.RESOURCE_NOT_FOUND, f"there is no link {name!r}")
 
 
-def topics_of(image: Image, link: str, *states: MirrorState) -> list[Topic]:
-    """The topics of a link in these states, or in any: a scan, which may pause."""
-    return [
-        each
-        for each in sliced(image.topics.values())
-        if each.mirror is not None and each.mirror.link == link and (not states or each.mirror.state in states)
-    ]
-
-
 def has_mirror(image: Image, link: str, name: str) -> bool:
     topic = image.topic_by_name(name)
     return bool(link) and topic is not None and topic.mirror is not None and topic.mirror.link == link
@@ -60,11 +54,6 @@ def has_mirror(image: Image, link: str, name: str) -> bool:
 
 def is_copying(topic: Topic) -> bool:
     return topic.mirror is not None and topic.mirror.state is MirrorState.COPYING
-
-
-def is_of(topic: Topic, source_topic_id: TopicId) -> bool:
-    """Whether the topic mirrors the one with this id, as far as the source has ids."""
-    return topic.mirror is not None and topic.mirror.source_topic_id in (NO_TOPIC_ID, source_topic_id)
 
 
 # Links
@@ -130,42 +119,10 @@ def why_not_created(image: Image, name: str, default_replication_factor: int) ->
     return None
 
 
-def create_mirror(
-    image: Image,
-    link: str,
-    name: str,
-    *,
-    source_topic_id: TopicId,
-    partitions: int,
-    replication_factors: tuple[int, int],
-    configs: Mapping[str, str],
-    new_topic_id: Callable[[], TopicId],
-    random: RandomSource,
-    shares: Shares = EQUAL_SHARES,
-) -> CreateMirroredTopic:
-    """`replication_factors` are the source's and our default. The mirror gets the larger one that our brokers allow."""
-    factor = mirror_replicas.factor_for(image, *replication_factors)
-    decision = decide_create_topics(
-        mirror_replicas.with_all_brokers(image),
-        CreateTopics(topics=(NewTopic(name=name, configs=tuple(configs.items())),)),
-        default_partitions=partitions,
-        default_replication_factor=factor,
-        new_topic_id=new_topic_id,
-        random=random,
-        shares=shares,
-    )
-    for command in decision.commands:
-        assert isinstance(command, CreateTopic)
-        return CreateMirroredTopic(topic=command, mirror=Mirror(link=link, source_topic_id=source_topic_id))
-    response = decision.respond(image)
-    assert isinstance(response, CreateTopicsResponse)
-    raise ApiError(response.topics[0].error_code, response.topics[0].error_message or "")
-
-
 def take_over(
     image: Image, topic: Topic, link: str, source_topic_id: TopicId, configs: Mapping[str, str], *, is_empty: bool
 ) -> Iterator[Command]:
-    """The mark comes first, because it suspends retention."""
+    """The mirror state comes first, because it suspends retention."""
     epoch = 0 if topic.mirror is None else topic.mirror.epoch + 1
     mirror = Mirror(link=link, source_topic_id=source_topic_id, epoch=epoch)
     if not is_empty:
@@ -224,10 +181,3 @@ def configure_group(
         refused(why)
     else:
         yield AlterGroupConfigs(group_id=group, configs=changes)
-
-
-def moved(topic: Topic, state: MirrorState, reason: str = "") -> SetMirror:
-    """It is refused if the mark has changed since `topic` was read."""
-    assert topic.mirror is not None
-    mirror = replace(topic.mirror, state=state, reason=fitted(reason), epoch=topic.mirror.epoch + 1)
-    return SetMirror(topic_id=topic.topic_id, mirror=mirror)

@@ -1,4 +1,7 @@
-"""Requests for a cluster's backup and for restores. Any node forwards them to the controller."""
+"""Requests for a cluster's backup and for restores. Any node forwards them to the controller.
+
+A *restore point* is one moment to which a backup can bring the cluster back. Times are milliseconds since the epoch.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +47,10 @@ class DescribeBackup(Request):
 
 @frozen
 class DescribedRestore:
-    """`is_stuck` means that an object is missing or damaged, so the restore will not end by itself."""
+    """The progress or the result of a restore. `problem` says why it waits.
+
+    `is_stuck` means that an object is missing or damaged, so the restore will not end by itself.
+    """
 
     restore_id: str
     state: RestoreState
@@ -59,7 +65,10 @@ class DescribedRestore:
 
 @frozen
 class DescribeBackupResponse(Response):
-    """The ages are those of the newest point and the newest complete one, or -1. `problem` says why there is no newer one."""
+    """The backup's settings and state, and the last restore.
+
+    The ages are those of the newest restore point and the newest complete one, or -1. `problem` says why there is no newer one.
+    """
 
     error_code: ErrorCode = ErrorCode.NONE
     error_message: str | None = None
@@ -75,7 +84,7 @@ class DescribeBackupResponse(Response):
 
 @frozen
 class ListBackups(Request):
-    """Lists the points of each cluster that has a backup at the source."""
+    """Lists the restore points of each cluster that has a backup at the source."""
 
     api_key: ClassVar[int] = 10_026
 
@@ -84,7 +93,7 @@ class ListBackups(Request):
 
 @frozen
 class ListedPoint:
-    """A point that is not complete lacks the newest records of some partitions, and may have parts of transactions."""
+    """A restore point. A partial one lacks the newest records of some partitions, and may have parts of transactions."""
 
     time_ms: Size
     is_complete: bool
@@ -92,7 +101,10 @@ class ListedPoint:
 
 @frozen
 class ListedBackup:
-    """`points` are oldest first. The other fields describe the newest one."""
+    """One cluster's backup. Its restore points are oldest first.
+
+    The other fields describe the newest one. `size_bytes` is -1 if a damaged object hides it.
+    """
 
     prefix: str
     cluster_id: str
@@ -112,10 +124,10 @@ class ListBackupsResponse(Response):
 
 @frozen
 class VerifyBackup(Request):
-    """Begins to read all that the points need, or the points from `at_ms` back to the first sound one.
+    """Begins to read all that the restore points need. With `at_ms`, it goes from that time back to the first sound one.
 
     A repeated request tells the progress. A new controller begins again. The cluster's own backup uploads again what its next
-    point would lack.
+    restore point would lack.
     """
 
     api_key: ClassVar[int] = 10_027
@@ -127,7 +139,10 @@ class VerifyBackup(Request):
 
 @frozen
 class DamagedObject:
-    """`points` need the object. `spared_ms` is the time of the newest complete point that does not, or -1."""
+    """An object that is missing or damaged, and the number of restore points that need it.
+
+    `spared_ms` is the time of the newest complete restore point that does not, or -1.
+    """
 
     problem: str
     points: int
@@ -136,7 +151,10 @@ class DamagedObject:
 
 @frozen
 class VerifyBackupResponse(Response):
-    """`sound_ms` is the time of the newest complete point without any damage, or -1. At most 100 objects are listed."""
+    """What a verification has found so far. At most 100 damaged objects are listed.
+
+    `sound_ms` is the time of the newest complete restore point without any damage, or -1.
+    """
 
     error_code: ErrorCode = ErrorCode.NONE
     error_message: str | None = None
@@ -152,8 +170,10 @@ class VerifyBackupResponse(Response):
 
 @frozen
 class RestoreBackup(Request):
-    """Begins to restore the newest point up to `at_ms`: everything into an empty cluster, or else `topic`, as `new_name` if
-    that is set. The client chooses `restore_id`, so the request may be repeated. With `is_plan`, nothing changes.
+    """Begins a restore from the newest restore point up to `at_ms`, or from the newest of all if that is -1.
+
+    Without a `topic`, everything is restored into an empty cluster. A topic gets `new_name` if that is set. The client chooses
+    `restore_id`, so the request may be repeated. With `is_plan`, nothing changes.
     """
 
     api_key: ClassVar[int] = 10_028
@@ -169,9 +189,9 @@ class RestoreBackup(Request):
 
 @frozen
 class RestoreBackupResponse(Response):
-    """`prefix` and the plan's time select the same point again.
+    """`prefix` and the plan's time select the same restore point again.
 
-    TOPIC_ALREADY_EXISTS: the restore would overwrite something. RESOURCE_NOT_FOUND: there is no such point or topic.
+    TOPIC_ALREADY_EXISTS: the restore would overwrite something. RESOURCE_NOT_FOUND: there is no such restore point or topic.
     KAFKA_STORAGE_ERROR: the store cannot be read. POLICY_VIOLATION: another restore is running.
     """
 

@@ -1,4 +1,8 @@
-"""What the controller asks of the nodes for a backup or a restore. Only nodes may send these requests."""
+"""What the controller asks of the nodes for a backup or a restore. Only nodes may send these requests.
+
+A backup takes a *cut*, which is an end for each log such that transactions are whole (`CutLogs`), and then has the batches up
+to these ends uploaded (`SaveLogs`). A restore sends the groups' offsets (`RestoreGroups`), and has the logs filled (`FillLogs`).
+"""
 
 from __future__ import annotations
 
@@ -13,6 +17,12 @@ from raftkafka.model.ids import GroupId, LeaderEpoch, Offset, PartitionIndex, Pr
 
 
 class CutStep(IntEnum):
+    """The steps of a cut, in order.
+
+    A node shows that it answers, holds back the commits of transactions, notes the ends of `__consumer_offsets`, notes the
+    ends of the other logs, and releases the commits.
+    """
+
     READY = 0
     HOLD = 1
     OFFSETS = 2
@@ -34,8 +44,9 @@ class CutLogs(Request):
 
 @frozen
 class CutLog:
-    """A partition had the records from `start` to `end`, the last of them from `last_epoch`. Compaction may have changed
-    those below `reach`. For `__transaction_state`, the row only says that the commits were held.
+    """A partition in a cut: it had the records from `start` to `end`, the last of them from `last_epoch`.
+
+    Compaction may have changed those below `reach`. For `__transaction_state`, the row only says that the commits were held.
     """
 
     topic_id: TopicId
@@ -58,7 +69,10 @@ class CutLogsResponse(Response):
 
 @frozen
 class SaveJob:
-    """The batches from `offset` to `end`. They follow one from `epoch` that was saved `age_ms` ago, unless `is_first`."""
+    """One partition's batches to upload: those from `offset` to `end`, of which the last must be from `last_epoch`.
+
+    Unless `is_first`, they follow a batch from `epoch` that was saved `age_ms` ago.
+    """
 
     topic_id: TopicId
     partition: PartitionIndex
@@ -72,7 +86,7 @@ class SaveJob:
 
 @frozen
 class SaveLogs(Request):
-    """A leader uploads batches for some seconds, in objects of this `generation`."""
+    """A leader uploads batches for some seconds, in objects that have this `generation` in their names."""
 
     api_key: ClassVar[int] = 10_031
 
@@ -83,7 +97,11 @@ class SaveLogs(Request):
 
 @frozen
 class SavedLog:
-    """`extents` has rows of `storage.backup.trail`. If `valid_until` is not -1, the log continues nothing later."""
+    """The result of one upload. `extents` says where the batches are now, in the rows of `storage.backup.trail`.
+
+    If `valid_until` is not -1, nothing was uploaded, because the log does not continue what is saved beyond that offset.
+    Compaction may have changed the records below `reach`.
+    """
 
     extents: bytes = b""
     reach: Offset = Offset(0)
@@ -101,7 +119,7 @@ class SaveLogsResponse(Response):
 
 @frozen
 class Piece:
-    """Whole batches in an object, with the offsets from `start` to `end`."""
+    """A range of an object's bytes. It has whole batches, with the offsets from `start` to `end`."""
 
     name: str
     position: int
@@ -113,8 +131,9 @@ class Piece:
 
 @frozen
 class FillJob:
-    """The log is to have the offsets from `start` to `end`. `pieces` continue it if it has those below `offset`.
+    """One partition's batches to download. In the end, its log is to have the offsets from `start` to `end`.
 
+    `pieces` continue the log if it has the offsets below `offset`. With `is_last`, no further pieces follow.
     The open transactions at its end are aborted, except for the request's `committing` producers if it `is_whole`.
     """
 
@@ -142,7 +161,11 @@ class FillLogs(Request):
 
 @frozen
 class FilledLog:
-    """`end` is -1 unless the node leads. A log `is_done` once every replica that could be elected has all of it."""
+    """How far one log is filled. `end` is -1 unless the node leads it.
+
+    A log `is_done` once every replica that could be elected has all of it. `is_damaged` means that the `problem` is a missing
+    or damaged object.
+    """
 
     end: Offset = Offset(-1)
     leader_epoch: LeaderEpoch = LeaderEpoch(-1)
@@ -171,6 +194,8 @@ class Position:
 
 @frozen
 class GroupPositions:
+    """Some or all of one group's positions, which its coordinator writes together."""
+
     group_id: GroupId
     is_share_group: bool
     positions: tuple[Position, ...]

@@ -1,13 +1,11 @@
-"""Builds backups and restores on their first use, so that other nodes load none of them. Layer 5."""
+"""Builds a node's service for backups and restores on its first use, so that other nodes load none of its code. Layer 5."""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, get_args
 
 from raftkafka.broker.controller.context import ControllerContext
-from raftkafka.broker.controller.queue import Decide
-from raftkafka.broker.controller.service import Routes, Served, Service
+from raftkafka.broker.controller.service import Routes, Served, Service, Submit
 from raftkafka.broker.requests.services import Services
 from raftkafka.model.api import Response
 from raftkafka.model.api.backup import BackupRequest, DescribeBackup, DescribeBackupResponse
@@ -15,23 +13,27 @@ from raftkafka.model.api.backup_steps import BackupStep
 from raftkafka.model.backup import NO_BACKUP
 
 if TYPE_CHECKING:
-    from raftkafka.broker.backup.service import Backups
+    from raftkafka.broker.backup.service import BackupService
     from raftkafka.broker.object_store.service import StoreService
 
 
 class BackupPart(Service):
-    def __init__(self, services: Services, site: ControllerContext, object_store: StoreService | None) -> None:
-        self._services, self._site, self._object_store = services, site, object_store
-        self.built: Backups | None = None
-        if services.settings.object_store.backup_enable:
-            self._backups()
+    """Stands in for the `BackupService`, and builds it once a setting, the metadata or a request needs it."""
 
-    def _backups(self) -> Backups:
+    def __init__(self, services: Services, context: ControllerContext, object_store: StoreService | None) -> None:
+        self._services = services
+        self._context = context
+        self._object_store = object_store
+        self.built: BackupService | None = None
+        if services.settings.object_store.backup_enable:
+            self._service()
+
+    def _service(self) -> BackupService:
         if self.built is None:
-            from raftkafka.broker.backup.service import Backups
+            from raftkafka.broker.backup.service import BackupService
             from raftkafka.node.parts.tiering import open_store
 
-            self.built = Backups(self._services, self._site, self._object_store, open_store)
+            self.built = BackupService(self._services, self._context, self._object_store, open_store)
             if self._services.controller.active:
                 self.built.begin()
         return self.built
@@ -40,8 +42,9 @@ class BackupPart(Service):
         return dict.fromkeys(get_args(BackupRequest), Served(serve=self.handle))
 
     def begin(self) -> None:
+        """Even without `backup.enable`, a controller continues a restore, and lets an earlier backup expire."""
         if self.built is not None or self._services.store.image.backup != NO_BACKUP:
-            self._backups().begin()
+            self._service().begin()
 
     def end(self) -> None:
         if self.built is not None:
@@ -51,10 +54,12 @@ class BackupPart(Service):
         if self.built is not None:
             await self.built.stop()
 
-    async def handle(self, request: BackupRequest, *, submit: Callable[[Decide], Awaitable[Response]]) -> Response:
+    async def handle(self, request: BackupRequest, *, submit: Submit) -> Response:
+        """Answer an operator's request on the controller."""
         if self.built is None and isinstance(request, DescribeBackup):
-            return DescribeBackupResponse()
-        return await self._backups().handle(request, submit=submit)
+            return DescribeBackupResponse()  # Every status of the cluster asks this, so it must not load the code.
+        return await self._service().handle(request, submit=submit)
 
     async def step(self, request: BackupStep) -> Response:
-        return await self._backups().step(request)
+        """Take a step that the controller asks of this node."""
+        return await self._service().step(request)

@@ -1,11 +1,12 @@
-"""The names of a backup's objects. Layer 2, pure.
+"""The names of a backup's objects in the store. Layer 2, pure.
 
-    points/PREFIX/NUMBER-TIME-RANDOM.point     a complete point; the others end with .partial
-    PREFIX/backup/GENERATION-RANDOM.ledger     a part of the trails that later points refer to
+    points/PREFIX/NUMBER-TIME-RANDOM.point     a complete restore point; a partial one ends with .partial
+    PREFIX/backup/GENERATION-RANDOM.ledger     a part of a ledger: the lists of extents that later restore points refer to
     PREFIX/backup/GENERATION-RANDOM.data       batches, of one partition or of many
 
-A generation is the number of the next point. No name is used twice (O1). The points of all clusters lie under one name, so
-that a restore finds them without knowing a prefix.
+PREFIX identifies the cluster. An object's *generation* is the number of the restore point that was next when the upload
+began. No name is used twice (O1). The restore points of all clusters lie in one directory, so that a restore finds them
+without knowing a prefix.
 """
 
 from __future__ import annotations
@@ -22,16 +23,20 @@ _POINT: Final = re.compile(rf"{POINTS}/([^/]+)/([0-9]{{10}})-([0-9]{{1,15}})-([0
 _OBJECT: Final = re.compile(rf"[^/]+/{BACKUP}/([0-9]{{10}})-([0-9a-f]{{16}})\.[a-z]+")
 
 ObjectId = tuple[int, int]
-"""The generation and the random part."""
+"""The generation and the random token of an object with batches, or of a ledger's part."""
 
 
 class PointId(NamedTuple):
-    """`time_ms` is when the logs were cut, by the controller's clock."""
+    """Identifies a restore point within a cluster's backup. Ids sort from the oldest to the newest."""
 
     number: int
+    """Rises with each restore point."""
     time_ms: int
+    """When the ends of the logs were noted, by the controller's clock."""
     token: int
+    """A random number, because two controllers may use the same `number`."""
     is_complete: bool
+    """False if the restore point may lack records, or have parts of transactions."""
 
     def name(self, prefix: str) -> str:
         ending = "point" if self.is_complete else "partial"
@@ -39,15 +44,25 @@ class PointId(NamedTuple):
 
 
 def parse_point(name: str) -> tuple[str, PointId] | None:
-    """The prefix and the point; None for another name."""
+    """The prefix and the id in the name of a restore point. None for any other name."""
     found = _POINT.fullmatch(name)
-    return found and (found[1], PointId(int(found[2]), int(found[3]), int(found[4], 16), found[5] == "point"))
+    if found is None:
+        return None
+    prefix, number, time_ms, token, ending = found.groups()
+    point_id = PointId(number=int(number), time_ms=int(time_ms), token=int(token, 16), is_complete=ending == "point")
+    return prefix, point_id
 
 
 def name_of(prefix: str, object_id: ObjectId, ending: str = DATA) -> str:
-    return f"{prefix}/{BACKUP}/{object_id[0]:010d}-{object_id[1]:016x}{ending}"
+    """The name of an object with batches, or of a ledger's part if `ending` is LEDGER."""
+    generation, token = object_id
+    return f"{prefix}/{BACKUP}/{generation:010d}-{token:016x}{ending}"
 
 
 def parse_object(name: str) -> ObjectId | None:
+    """The id in a name from `name_of`. None for any other name."""
     found = _OBJECT.fullmatch(name)
-    return found and (int(found[1]), int(found[2], 16))
+    if found is None:
+        return None
+    generation, token = found.groups()
+    return int(generation), int(token, 16)

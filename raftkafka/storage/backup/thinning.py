@@ -1,10 +1,13 @@
-"""Decides which points a backup keeps. Layer 2, pure. Invariant: the newest complete point stays, however old it is."""
+"""Decides which restore points a backup keeps: all recent ones, and ever fewer of the older ones.
+
+Layer 2, pure. Invariant: the newest complete restore point stays, however old it is.
+"""
 
 from __future__ import annotations
 
-from bisect import bisect_left
+from bisect import bisect_right
 from collections.abc import Mapping, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.image import Image
@@ -14,38 +17,76 @@ from raftkafka.storage.backup.names import PointId
 from raftkafka.storage.backup.points import Departed, Point
 
 SPACING: Final = 60
-"""The distance between two points stays below about this fraction of their age."""
+"""The distance between two restore points stays below about their age divided by this number."""
 DEPARTED_MAX: Final = 1_000
-"""So many deleted topics keep their last point. Tiered ones are all remembered, because the sweep needs them."""
+"""So many deleted topics keep their last restore point. Tiered ones are all remembered, for the garbage collection."""
+
+
+class _Span(NamedTuple):
+    """A span of time that keeps one complete restore point, or one partial one. It lasts `2 ** width_bits` ms."""
+
+    is_complete: bool
+    width_bits: int
+    position: int
 
 
 def departed_after(before: Point, image: Image) -> dict[TopicId, Departed]:
-    """The deleted topics that a point up to `before` has. May pause."""
-    found = {key: each for key, each in before.departed.items() if each.number >= before.kept[0].number}
+    """The deleted topics to note in the restore point that follows `before` and has `image`. May pause."""
+    oldest_number = before.kept[0].number
+    departed = {topic_id: each for topic_id, each in before.departed.items() if each.number >= oldest_number}
     for topic in sliced(before.image.topics.values()):
         if topic.topic_id not in image.topics:
-            found[topic.topic_id] = Departed(topic.name, before.id.number, is_tiered(topic.configs))
-    oldest = set(list(found)[:-DEPARTED_MAX])
-    return {key: each for key, each in found.items() if each.is_tiered or key not in oldest}
+            departed[topic.topic_id] = Departed(
+                name=topic.name, number=before.id.number, is_tiered=is_tiered(topic.configs)
+            )
+    beyond_limit = set(list(departed)[:-DEPARTED_MAX])
+    return {topic_id: each for topic_id, each in departed.items() if each.is_tiered or topic_id not in beyond_limit}
 
 
 def thinned(
     points: Sequence[PointId], departed: Mapping[TopicId, Departed], *, retention_ms: int, in_use: PointId | None
 ) -> list[PointId]:
-    """The last of `points` is new. Each span of time keeps its oldest point, so the choice is stable as the spans grow."""
+    """Those of `points` that stay. They are oldest first, and the last one is new. A restore is reading `in_use`.
+
+    Each span of time keeps its oldest restore point, so the choice is stable as the spans grow with age.
+    """
+    newest = points[-1]
     complete = [each for each in points if each.is_complete]
-    gone = list(departed.values())[-DEPARTED_MAX:]
-    last_ones = {complete[at - 1] for each in gone if (at := bisect_left(complete, (each.number + 1,)))}
-    kept, taken = [], set[tuple[bool, int, int]]()
-    expired = max([each.number for each in points if points[-1].time_ms - each.time_ms > retention_ms], default=0)
-    for each in points:
-        age_ms = points[-1].time_ms - each.time_ms
-        # A point from a clock that was ahead expires with the next one, because it would keep all later garbage.
-        is_expired = age_ms > retention_ms or (age_ms < 0 and each.number < expired)
-        shift = max(age_ms // SPACING, 1).bit_length() - 1
-        span = each.is_complete, shift, each.time_ms >> shift
-        is_needed = each in (points[-1], *complete[-1:], in_use)
-        if is_needed or (not is_expired and (span not in taken or each in last_ones)):
-            kept.append(each)
-            taken.add(span)
+    indispensable = {newest, *complete[-1:], in_use}
+    last_of_deleted_topics = _last_points_of(departed, complete)
+    expired = _expired(points, retention_ms)
+
+    kept = []
+    taken_spans: set[_Span] = set()
+    for point in points:
+        span = _span_of(point, age_ms=newest.time_ms - point.time_ms)
+        is_wanted = span not in taken_spans or point in last_of_deleted_topics
+        if point in indispensable or (is_wanted and point not in expired):
+            kept.append(point)
+            taken_spans.add(span)
     return kept
+
+
+def _last_points_of(departed: Mapping[TopicId, Departed], complete: Sequence[PointId]) -> set[PointId]:
+    """For each deleted topic, the last complete restore point before its deletion."""
+    found = set()
+    for topic in list(departed.values())[-DEPARTED_MAX:]:
+        count = bisect_right(complete, topic.number, key=lambda point: point.number)
+        if count:
+            found.add(complete[count - 1])
+    return found
+
+
+def _expired(points: Sequence[PointId], retention_ms: int) -> set[PointId]:
+    """The restore points that are past the retention. The time of the newest one counts as now."""
+    now_ms = points[-1].time_ms
+    too_old = {each for each in points if now_ms - each.time_ms > retention_ms}
+    # A restore point from a clock that was ahead expires with a later one, because it would keep all later garbage.
+    last_number = max([each.number for each in too_old], default=0)
+    from_the_future = {each for each in points if each.time_ms > now_ms and each.number < last_number}
+    return too_old | from_the_future
+
+
+def _span_of(point: PointId, *, age_ms: int) -> _Span:
+    width_bits = max(age_ms // SPACING, 1).bit_length() - 1
+    return _Span(is_complete=point.is_complete, width_bits=width_bits, position=point.time_ms >> width_bits)

@@ -7,11 +7,12 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.broker.backup.controller.live_objects import Keeping
+from raftkafka.broker.backup.controller.live_objects import LiveObjects
 from raftkafka.broker.backup.controller.rounds import Rounds
 from raftkafka.broker.backup.controller.upload import Uploads
 from raftkafka.broker.backup.leader import upload as saving
-from raftkafka.broker.backup.leader.cut import Brake, Cutter
+from raftkafka.broker.backup.leader.compaction_brake import Brake
+from raftkafka.broker.backup.leader.cut import Cutter
 from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.transactions.hold import CommitHold
@@ -67,17 +68,17 @@ def continue_another_leaders_trail() -> Bug:
 
 
 def sweep_by_the_newest_point() -> Bug:
-    """The sweep ignores what the oldest point needs."""
+    """The garbage collection ignores what the oldest point needs."""
 
     def make(original: Any) -> Any:
-        return lambda self, prefix, number, ends, coming: original(self, prefix, number, ends and ends[1:] * 2, coming)
+        return lambda *given, **named: original(*given, **named | {"oldest": named["newest"]})
 
-    return _replaced(Keeping, "__init__", make)
+    return _replaced(LiveObjects, "__init__", make)
 
 
 def sweep_the_tier_of_points() -> Bug:
-    """The sweep takes only the current heads into account."""
-    return _replaced(Keeping, "heads", lambda original: lambda self, key: [])
+    """The garbage collection takes only the current heads into account."""
+    return _replaced(LiveObjects, "heads", lambda original: lambda self, key: [])
 
 
 @contextmanager
@@ -97,19 +98,12 @@ def write_points_without_the_prefix() -> Iterator[None]:
 
 def put_an_object_for_each_partition() -> Bug:
     """Small extents share no object."""
-
-    def make(original: Any) -> Any:
-        async def add(self: Any, content: Any) -> tuple[int, int]:
-            return await self._put(content, self._new_token())
-
-        return add
-
-    return _replaced(saving._Step, "_add", make)
+    return _replaced(saving._ObjectWriter, "add_shared", lambda original: saving._ObjectWriter.add_own)
 
 
 def hide_a_failed_round() -> Bug:
     """A round without a complete point is no problem."""
-    return _replaced(Rounds, "_note", lambda original: lambda *_, **__: None)
+    return _replaced(Rounds, "_report", lambda original: lambda *_, **__: None)
 
 
 HUNTS = Hunts(

@@ -12,7 +12,7 @@ from unittest.mock import patch
 
 from raftkafka.broker.backup.controller import fill as fills
 from raftkafka.broker.backup.controller import merge as merging
-from raftkafka.broker.backup.controller import rounds
+from raftkafka.broker.backup.controller import point_chain, rounds
 from raftkafka.broker.backup.leader import upload as saving
 from raftkafka.broker.backup.leader.cut import Cutter
 from raftkafka.broker.object_store import objects
@@ -90,9 +90,9 @@ class Source(Store):
                 (rounds, "MERGE_EVERY", random.choice([2, 3])),
                 (objects, "PUT_PAUSES_S", random.choice([(), objects.PUT_PAUSES_S])),
                 (rounds, "HOLDS_S", random.choice([(0.25,), (0.05, 0.25), rounds.HOLDS_S])),
-                (rounds, "LEDGER_MIN_BYTES", 3_000),
-                (rounds, "LEDGER_SHARE", 1),
-                (rounds, "PART_BYTES", 1_500),
+                (point_chain, "LEDGER_MIN_BYTES", 3_000),
+                (point_chain, "LEDGER_SHARE", 1),
+                (point_chain, "PART_BYTES", 1_500),
                 (rounds, "PROGRESS_S", random.choice([0.03, 60.0])),
                 (thinning, "SPACING", random.choice([1, 2, 60])),
                 (fills, "STEP_PIECES", random.choice([4, 2_000])),
@@ -103,7 +103,7 @@ class Source(Store):
                 (rounds, "merge", self._merge),
                 (Cutter, "step", self._cut_step),
                 (MarkerWriter, "write", partial(self._delayed, random.choice([0.01, 0.2, 0.4]))),
-                (saving.Saver, "save", self._save),
+                (saving.Uploader, "save", self._save),
             ):
                 stack.enter_context(replaced_on(self._hosts, owner, name, lambda it, own=observe: partial(own, it)))
             yield

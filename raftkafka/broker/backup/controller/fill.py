@@ -1,4 +1,8 @@
-"""Has the leaders fill the topics of a restore, in steps of some seconds. Layer 3, on the controller."""
+"""Has the leaders fill the topics of a restore from the backup, in steps of some seconds. Layer 3, on the controller.
+
+The restore point has a *trail* for each partition, which says where its batches are in the store. In each step, the
+controller sends each leader the next *pieces*, or byte ranges, to download and append. The leader reports where its logs end.
+"""
 
 from __future__ import annotations
 
@@ -6,13 +10,16 @@ import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import aclosing
-from typing import Final
+from typing import Final, NamedTuple
 
-from raftkafka.broker.backup.controller.leader_requests import ask, by_leader, named
-from raftkafka.broker.backup.reader import Reader
+from raftkafka.broker.backup.controller.leader_requests import ask, by_leader, partition_name
+from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.controller.context import ControllerContext
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.image import Image
 from raftkafka.model.api.backup_steps import FilledLog, FillJob, FillLogs, FillLogsResponse, Piece
+from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError
 from raftkafka.model.ids import NodeId, Offset, TopicIdPartition
 from raftkafka.model.slices import sliced
@@ -21,91 +28,156 @@ from raftkafka.ports.peer import FILLS
 from raftkafka.storage.backup.points import Point
 
 STEP_BYTES: Final = 512 << 20
+"""About the most that one request asks a leader to download."""
 STEP_PIECES: Final = 2_000
-PAUSE_MIN_S, PAUSE_MAX_S = 0.02, 1.0
+"""About the most pieces in one request."""
+PAUSES: Final = Backoff(first_s=0.02, max_s=1.0)
+"""The pauses after steps in which no log has grown."""
+
+
+class FillFailure(NamedTuple):
+    """Why a partition is not being filled."""
+
+    cause: str
+    """A sentence for the operator that names the partition."""
+    is_damaged: bool
+    """Whether an object of the backup is missing or damaged."""
 
 
 class Fills:
-    """`sources` has the partition in the point for each one here. `logs` has what their leaders have last reported."""
+    """The progress of all partitions of a restore. The caller repeats `step` until it returns True."""
 
     def __init__(
         self,
-        site: ControllerContext,
-        reader: Reader,
+        context: ControllerContext,
+        reader: BackupReader,
+        *,
         prefix: str,
         point: Point,
-        sources: Mapping[TopicIdPartition, TopicIdPartition],
+        saved_partitions: Mapping[TopicIdPartition, TopicIdPartition],
     ) -> None:
-        self._site, self._reader, self._prefix, self._point, self._sources = site, reader, prefix, point, sources
-        self._ends: dict[TopicIdPartition, int] = {}
-        self._copied: dict[TopicIdPartition, int] = {}
-        self._pause_s = 0.0
+        self._context = context
+        self._reader = reader
+        self._prefix = prefix
+        self._point = point
+        self._saved_partitions = saved_partitions
+        """For each partition to fill, its id in the restore point."""
         self.logs: dict[TopicIdPartition, FilledLog] = {}
+        """The last report on each partition."""
+        self._ends: dict[TopicIdPartition, int] = {}
+        """The last known end of each log. It outlasts a report of a failure, which has none."""
+        self._copied_bytes: dict[TopicIdPartition, int] = {}
+        self._steps_without_growth = 0
 
     async def step(self, restore_id: str) -> bool:
-        """True if all logs were done."""
-        image, ends = self._site.store.image, self._ends.copy()
+        """Send one request to each leader of an unfinished log. True if there was none."""
+        image = self._context.store.image
+        ends_before = self._ends.copy()
+        unfinished = await in_slices(self._unfinished, image)
+        # Partitions that fail come last, so that they do not crowd the others out of the requests.
+        unfinished.sort(key=self._has_failed)
+        leaders = await in_slices(by_leader, image, unfinished)
+        await asyncio.gather(*[self._ask(restore_id, node_id, keys) for node_id, keys in leaders.items()])
 
-        def is_done(key: TopicIdPartition) -> bool:
-            log, state = self.logs.get(key), image.partition(key)
-            return log is not None and log.is_done and state is not None and state.leader_epoch == log.leader_epoch
-
-        # Partitions that fail come last, so that they do not take the places of the others.
-        left = await in_slices(lambda: [each for each in sliced(self._sources) if not is_done(each)])
-        left.sort(key=lambda each: each in self.logs and self.logs[each].problem is not None)
-        led = await in_slices(by_leader, image, left)
-        await asyncio.gather(*[self._ask(restore_id, *each) for each in led.items()])
-        self._pause_s = min(2 * self._pause_s or PAUSE_MIN_S, PAUSE_MAX_S) if left and ends == self._ends else 0
-        await sleep(self._pause_s)
-        return not left
+        # This pause does not count as idle: logs that stand still for long must raise the runner's alarm.
+        if unfinished and self._ends == ends_before:
+            self._steps_without_growth += 1
+            await sleep(PAUSES.delay_s(self._steps_without_growth))
+        else:
+            self._steps_without_growth = 0
+            await sleep(0)
+        return not unfinished
 
     def copied_bytes(self) -> int:
-        return sum(self._copied.values())
+        return sum(self._copied_bytes.values())
 
-    def problem(self) -> tuple[str | None, bool]:
-        """The worst problem, and whether it is a damaged object."""
+    def finished_count(self) -> int:
+        return sum([log.is_done for log in self.logs.values()])
+
+    def worst_failure(self) -> FillFailure | None:
+        """The failure of one partition, if any has one. A damaged object comes first, because it needs the operator."""
         failed = [(log.is_damaged, key, log.problem) for key, log in self.logs.items() if log.problem]
         if not failed:
-            return None, False
-        is_damaged, key, text = max(failed)
-        name = named(self._site.store.image, key)
-        return text if text.startswith(f"{name} ") else f"{name}: {text}", is_damaged
+            return None
+        is_damaged, key, cause = max(failed)
+        name = partition_name(self._context.store.image, key)
+        if not cause.startswith(f"{name} "):
+            cause = f"{name}: {cause}"
+        return FillFailure(cause=cause, is_damaged=is_damaged)
+
+    def _unfinished(self, image: Image) -> list[TopicIdPartition]:
+        """May pause."""
+        return [key for key in sliced(self._saved_partitions) if not self._is_finished(key, image)]
+
+    def _is_finished(self, key: TopicIdPartition, image: Image) -> bool:
+        """Only the current leader's report counts."""
+        log = self.logs.get(key)
+        state = image.partition(key)
+        return log is not None and log.is_done and state is not None and state.leader_epoch == log.leader_epoch
+
+    def _has_failed(self, key: TopicIdPartition) -> bool:
+        return key in self.logs and self.logs[key].problem is not None
 
     async def _ask(self, restore_id: str, node_id: NodeId, keys: Sequence[TopicIdPartition]) -> None:
-        jobs, size, count = dict[TopicIdPartition, FillJob](), 0, 0
+        jobs = await self._jobs(keys)
+        request = FillLogs(
+            broker_id=self._context.live.file.node_id,
+            restore_id=restore_id,
+            jobs=tuple(jobs.values()),
+            committing=tuple(self._point.committing),
+        )
+        try:
+            response = await ask(self._context, node_id, request, FillLogsResponse, purpose=FILLS)
+        except ApiError as error:
+            response = FillLogsResponse(logs=(FilledLog(problem=error.message),) * len(jobs))
+        await in_slices(self._take_reports, zip(jobs, response.logs, strict=True))
+
+    def _take_reports(self, reports: Iterable[tuple[TopicIdPartition, FilledLog]]) -> None:
+        """May pause."""
+        for key, log in sliced(reports):
+            self.logs[key] = log
+            if log.end < 0:
+                continue
+            if log.is_done or log.end != self._ends.get(key):
+                runner.progressed()
+            trail = self._point.trails[self._saved_partitions[key]]
+            self._ends[key] = log.end
+            self._copied_bytes[key] = trail.size_from(0) - trail.size_from(log.end)
+
+    async def _jobs(self, keys: Sequence[TopicIdPartition]) -> dict[TopicIdPartition, FillJob]:
+        """The jobs for as many of one leader's partitions as fit into a request. Each gets an equal share of the bytes."""
+        jobs: dict[TopicIdPartition, FillJob] = {}
+        size_bytes = 0
+        piece_count = 0
         for key in keys:
             try:
-                job = jobs[key] = await self._job(key, STEP_BYTES // len(keys))
-                size, count = size + sum([each.size for each in job.pieces]), count + len(job.pieces)
+                job = await self._job(key, budget_bytes=STEP_BYTES // len(keys))
             except StoreError as error:
                 self.logs[key] = FilledLog(problem=str(error), is_damaged=isinstance(error, BadObjectError))
-            if size >= STEP_BYTES or count >= STEP_PIECES:
+            else:
+                jobs[key] = job
+                size_bytes += sum([piece.size for piece in job.pieces])
+                piece_count += len(job.pieces)
+            if size_bytes >= STEP_BYTES or piece_count >= STEP_PIECES:
                 break
             await sleep(0)
-        own_id, committing = self._site.live.file.node_id, tuple(self._point.committing)
-        request = FillLogs(broker_id=own_id, restore_id=restore_id, jobs=tuple(jobs.values()), committing=committing)
-        try:
-            logs: Sequence[FilledLog] = (await ask(self._site, node_id, request, FillLogsResponse, FILLS)).logs
-        except ApiError as error:
-            logs = [FilledLog(problem=error.message)] * len(jobs)
-        await in_slices(self._note, zip(jobs, logs, strict=True))
+        return jobs
 
-    def _note(self, logs: Iterable[tuple[TopicIdPartition, FilledLog]]) -> None:
-        for key, log in sliced(logs):
-            self.logs[key], trail = log, self._point.trails[self._sources[key]]
-            if log.end >= 0:
-                self._ends[key], self._copied[key] = log.end, trail.size_from(0) - trail.size_from(log.end)
-
-    async def _job(self, key: TopicIdPartition, size_max: int) -> FillJob:
-        source = self._sources[key]
-        trail, pieces, is_last = self._point.trails[source], list[Piece](), True
+    async def _job(self, key: TopicIdPartition, *, budget_bytes: int) -> FillJob:
+        """The pieces that follow the log's last known end. Raises StoreError, because a tiered partition's index is read."""
+        saved_key = self._saved_partitions[key]
+        trail = self._point.trails[saved_key]
+        # The markers that a restore appends may put the log's end beyond the saved one.
         offset = Offset(max(trail.start, min(self._ends.get(key, 0), trail.saved_end)))
-        async with aclosing(self._reader.pieces(self._prefix, source, trail, offset)) as found:
-            async for piece in found:
-                if not (is_last := size_max > 0 and len(pieces) < STEP_PIECES):
+        pieces: list[Piece] = []
+        is_last = True
+        async with aclosing(self._reader.pieces(self._prefix, saved_key, trail, offset)) as remaining:
+            async for piece in remaining:
+                if budget_bytes <= 0 or len(pieces) >= STEP_PIECES:
+                    is_last = False
                     break
                 pieces.append(piece)
-                size_max -= piece.size
+                budget_bytes -= piece.size
         return FillJob(
             topic_id=key.topic_id,
             partition=key.partition,

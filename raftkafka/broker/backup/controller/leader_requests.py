@@ -1,4 +1,4 @@
-"""The controller's requests to the leaders of partitions. Layer 3."""
+"""How the controller sends the steps of backups and restores to the leaders of partitions. Layer 3."""
 
 from __future__ import annotations
 
@@ -12,7 +12,6 @@ from raftkafka.metadata.image import Image
 from raftkafka.model.api import Request
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, TopicIdPartition
-from raftkafka.model.kafka_types import fitted
 from raftkafka.model.slices import sliced
 from raftkafka.ports.consensus import NotLeaderError, OutcomeUnknownError
 from raftkafka.ports.peer import PeerUnavailableError
@@ -20,28 +19,32 @@ from raftkafka.ports.peer import PeerUnavailableError
 STEP_TIMEOUT_S: Final = 180.0
 """A step waits for a store, which may need several attempts."""
 JOBS_MAX: Final = 2_000
+"""The most partitions in one request."""
 
 _T = TypeVar("_T")
 
 
 async def ask(
-    site: ControllerContext,
+    context: ControllerContext,
     node_id: NodeId,
     request: Request,
-    kind: type[_T],
-    purpose: str,
+    response_class: type[_T],
     *,
+    purpose: str,
     timeout_s: float = STEP_TIMEOUT_S,
 ) -> _T:
-    """Raises ApiError, at the latest when the node is fenced."""
+    """Send a request to a node, and return its response. Each `purpose` has its own connection.
+
+    Raises ApiError with a text for the operator. The wait ends as soon as the node is fenced, because the timeout is long.
+    """
     if node_id == NO_NODE:
         raise ApiError(ErrorCode.LEADER_NOT_AVAILABLE, "it has no leader")
 
     def is_gone(image: Image) -> bool:
         return node_id not in image.brokers or image.brokers[node_id].fenced
 
-    answer = asyncio.ensure_future(site.peers.request(node_id, request, timeout_s=timeout_s, purpose=purpose))
-    gone = asyncio.ensure_future(site.store.wait_for(is_gone, timeout_s=timeout_s))
+    answer = asyncio.ensure_future(context.peers.request(node_id, request, timeout_s=timeout_s, purpose=purpose))
+    gone = asyncio.ensure_future(context.store.wait_for(is_gone, timeout_s=timeout_s))
     try:
         await asyncio.wait([answer, gone], return_when=asyncio.FIRST_COMPLETED)
         if not answer.done():
@@ -55,12 +58,12 @@ async def ask(
         answer.cancel()
         gone.cancel()
         await asyncio.gather(answer, gone, return_exceptions=True)
-    assert isinstance(response, kind)
+    assert isinstance(response, response_class)
     return response
 
 
-async def confirm_office(services: Services) -> None:
-    """Afterwards the image has all that any node has acted on. Raises ApiError unless this node is the controller."""
+async def confirm_leadership(services: Services) -> None:
+    """Raise ApiError unless this node still leads Raft. Afterwards its image has all that any node has acted on."""
     try:
         await services.consensus.barrier(timeout_s=services.timeout_s)
     except (NotLeaderError, OutcomeUnknownError) as error:
@@ -68,19 +71,20 @@ async def confirm_office(services: Services) -> None:
 
 
 def by_leader(image: Image, keys: Iterable[TopicIdPartition]) -> dict[NodeId, list[TopicIdPartition]]:
-    """As many of the partitions as fit in one request for each node. May pause."""
+    """For each leader, the first of its partitions that fit into one request. NO_NODE has those without one. May pause."""
     found: dict[NodeId, list[TopicIdPartition]] = {}
     for key in sliced(keys):
         state = image.partition(key)
-        if len(led := found.setdefault(NO_NODE if state is None else state.leader, [])) < JOBS_MAX:
-            led.append(key)
+        leader = NO_NODE if state is None else state.leader
+        partitions = found.setdefault(leader, [])
+        if len(partitions) < JOBS_MAX:
+            partitions.append(key)
     return found
 
 
-def text_of(error: Exception) -> str:
-    return fitted(error.message if isinstance(error, ApiError) else str(error))
-
-
-def named(image: Image, key: TopicIdPartition) -> str:
+def partition_name(image: Image, key: TopicIdPartition) -> str:
+    """The partition as a message names it."""
     topic = image.topics.get(key.topic_id)
-    return "a deleted topic" if topic is None else f"{topic.name}-{key.partition}"
+    if topic is None:
+        return "a deleted topic"
+    return f"{topic.name}-{key.partition}"

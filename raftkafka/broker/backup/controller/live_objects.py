@@ -1,7 +1,8 @@
-"""Tells the sweep what the points still need.
+"""Tells the object store's garbage collection which objects a backup still needs.
 
-Layer 3, on the controller. Invariant (O9): each point continues the one before. So an object that is older than the oldest
-point, and that this point does not need, is needed by no other.
+Layer 3, on the controller. Invariant (O9): each restore point continues the one before. So an object that is older than the
+oldest restore point, and that this one does not need, is needed by no other. An object's age is its *generation*: the number
+of the restore point that was next when it was uploaded.
 """
 
 from __future__ import annotations
@@ -16,33 +17,62 @@ from raftkafka.storage.backup import names
 from raftkafka.storage.backup.points import Point
 
 
-class Keeping:
-    """Implements `tiering.sweep.Kept`, as of one point. Without points, it keeps only what is newer than point `number`."""
+class LiveObjects:
+    """What a backup needs, as of its newest restore point. It implements the garbage collection's protocol `Kept`."""
 
-    def __init__(self, prefix: str, number: int, ends: tuple[Point, Point] | None, coming: Sequence[Image]) -> None:
-        """`ends` are the oldest point and the newest. The next one may have the topics of the `coming` images. May pause."""
-        self._topics: list[Container[object]] = [each.topics for each in coming]
+    def __init__(
+        self, prefix: str, *, last_number: int, oldest: Point | None, newest: Point | None, coming: Sequence[Image]
+    ) -> None:
+        """May pause.
+
+        Args:
+            last_number: The number of the last restore point that was written. All that is newer stays.
+            oldest: The oldest restore point that is kept, with its trails. Like `newest`, it is None if there is none.
+            coming: Images whose topics the next restore point may have.
+        """
         self.directories = [f"{names.POINTS}/{prefix}", f"{prefix}/{names.BACKUP}"]
-        self._number, self._floor, self._ends = number, number + 1, ends
+        """The directories in which the backup's own objects lie."""
+        self._last_number = last_number
+        self._oldest = oldest
+        self._topic_ids: list[Container[object]] = [image.topics for image in coming]
+        """Together, these have every topic that a restore point has or may get."""
         self._points: set[names.PointId] = set()
-        self._objects: set[names.ObjectId] = set()
-        if ends is not None:
-            oldest, newest = ends
-            self._topics += [newest.image.topics, newest.departed]
-            self._floor, self._points, self._objects = oldest.floor, set(newest.kept), set(oldest.ledger.parts)
+        self._floor = last_number + 1
+        """All objects from this generation on stay."""
+        self._older_objects: set[names.ObjectId] = set()
+        """The objects that stay even if they are below the floor."""
+
+        if newest is not None:
+            self._topic_ids += [newest.image.topics, newest.departed]
+            self._points = set(newest.kept)
+        if oldest is not None:
+            self._floor = oldest.floor
+            self._older_objects = set(oldest.ledger.parts)
             for trail in sliced(oldest.trails.values()):
-                self._objects.update((each.generation, each.token) for each in trail.extents())
+                self._older_objects.update(extent.object_id for extent in trail.extents())
 
     def garbage(self, candidates: Sequence[str]) -> list[str]:
-        return [each for each in sliced(candidates) if self._is_garbage(each)]
+        """Those of these objects in `directories` that no restore point needs. May pause."""
+        return [name for name in sliced(candidates) if self._is_garbage(name)]
 
     def _is_garbage(self, name: str) -> bool:
-        if (point := names.parse_point(name)) is not None:
-            return point[1].number <= self._number and point[1] not in self._points
-        found = names.parse_object(name)
-        return found is not None and found[0] < self._floor and found not in self._objects
+        point = names.parse_point(name)
+        if point is not None:
+            _, point_id = point
+            return point_id.number <= self._last_number and point_id not in self._points
+        object_id = names.parse_object(name)
+        if object_id is None:
+            return False  # The backup has not written this object.
+        generation, _ = object_id
+        return generation < self._floor and object_id not in self._older_objects
 
     def heads(self, key: TopicIdPartition) -> list[Head]:
-        if self._ends is not None and key in self._ends[0].trails:
-            return [self._ends[0].trails[key].head]
-        return [NO_HEAD] if any(key.topic_id in each for each in self._topics) else []
+        """The oldest *head*, or state of a tiered partition's remote log, that a restore point may refer to.
+
+        The remote segments from that head on must stay. The list is empty if the backup needs none.
+        """
+        if self._oldest is not None and key in self._oldest.trails:
+            return [self._oldest.trails[key].head]
+        if any(key.topic_id in each for each in self._topic_ids):
+            return [NO_HEAD]  # The partition is younger than the oldest restore point, so all of its remote log stays.
+        return []

@@ -1,77 +1,125 @@
-"""Uploads parts of trails again, so that they have few extents and keep no deleted records.
+"""Uploads saved batches again in larger runs, so that a backup has few extents and keeps no deleted records.
 
-Layer 3, on the controller. Small extents are merged as they add up, and leave their shared object after a day, because
+An *extent* is a run of one partition's batches in an object, and a *trail* lists a partition's extents. Every round of the
+backup adds a small extent for each active partition, in an object that many partitions share.
+
+Layer 3, on the controller. Small extents are merged as they add up. They leave their shared object after a day, because
 another partition's records in it may be deleted. A compacted log is copied again once it has shrunk.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from itertools import takewhile
-from operator import attrgetter
-from typing import Final
+from typing import Final, NamedTuple
 
 from raftkafka.broker.backup.controller.upload import Uploads
-from raftkafka.broker.backup.leader.upload import OWN_BYTES
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.backup_steps import CutLog
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.storage.backup.points import Trails
-from raftkafka.storage.backup.trail import Trail
+from raftkafka.storage.backup.trail import OWN_BYTES, Trail
 
 AGE_S: Final = 86_400
+"""An extent of this age is old: it should not keep deleted records in the store any longer."""
 GROWTH: Final = 3
-"""An extent is merged with the later ones once they have this multiple of its size."""
+"""An extent is merged with the later ones once they have this multiple of its size, so no byte is uploaded often."""
 EXTENT_BYTES: Final = 32 << 10
 """What an extent costs a restore besides its size."""
 
-Merged = dict[TopicIdPartition, tuple[bytes, bytes]]
-"""The rows to replace, and their replacement."""
+
+class Replacement(NamedTuple):
+    """A run of a trail's packed extents, and the run that has the same offsets in new objects."""
+
+    old_rows: bytes
+    new_rows: bytes
 
 
-def rewritten(trail: Trail, log: CutLog, now_s: int) -> range:
-    """The extents to upload again. May pause."""
-
-    def is_old(at: int) -> bool:
-        return trail.extent(at).written_s + AGE_S <= now_s
-
-    # Compaction may have removed a tombstone below its reach, so such extents are replaced only all together.
-    exact = trail.count_until(log.reach - 1) + 1 if log.reach > trail.needed_from else 0
-    if exact:
-        size, shared = trail.size_from(0), trail.first_shared()
-        has_shrunk = size + EXTENT_BYTES * exact > 2 * log.size_bytes + OWN_BYTES
-        is_stale = (size > log.size_bytes and is_old(0)) or (shared < min(exact, trail.length) and is_old(shared))
-        if has_shrunk or is_stale:
-            return range(trail.length)
-    last = exact
-    while (first := trail.first_shared(last)) < trail.length:
-        sizes = [each.size for each in takewhile(attrgetter("is_shared"), trail.extents(first))]
-        last, left = first + len(sizes), sum(sizes)
-        if is_old(first):
-            return range(first, min(last + 1, trail.length))  # with the next extent, they get an object of their own
-        if left >= OWN_BYTES:
-            return range(first, last)
-        for at, size in enumerate(sizes, first):
-            if GROWTH * size <= (left := left - size):
-                return range(at, last)
-    return range(0)
+Merged = dict[TopicIdPartition, Replacement]
 
 
 async def merge(uploads: Uploads, trails: Trails, logs: Mapping[TopicIdPartition, CutLog | None], now_s: int) -> Merged:
-    """A new copy of a compacted log fits only a cut that is taken after this call."""
-    replaced: dict[TopicIdPartition, bytes] = {}
+    """Upload what is worth merging, and return the replacements. `logs` is what the leaders last reported of their logs.
 
-    def plan() -> None:
-        for key, trail in sliced(trails.items()):
-            if trail.is_whole and trail.rows and (log := logs.get(key)) and (span := rewritten(trail, log, now_s)):
-                first, last = trail.extent(span[0]), trail.extent(span[-1])
-                replaced[key], uploads.wanted[key] = trail.between(span.start, span.stop), last.epoch
-                if len(span) < trail.length:
-                    uploads.continued.add(key)
-                uploads.set(key, Trail(start=max(first.start, trail.needed_from), end=last.end))
-
-    await in_slices(plan)
-    while uploads.wanted:
+    A partition whose upload fails is left out, and a later merge tries again. A new copy of a compacted log may lack values
+    that later records replace, so it fits only a restore point whose ends are noted after this call.
+    """
+    old_rows = await in_slices(_plan, uploads, trails, logs, now_s)
+    while uploads.pending:
         await uploads.step()
-    return {key: (replaced[key], each.rows) for key, each in uploads.trails.items() if each.is_whole}
+    return {
+        key: Replacement(old_rows=old_rows[key], new_rows=trail.rows)
+        for key, trail in uploads.trails.items()
+        if trail.is_whole
+    }
+
+
+def _plan(
+    uploads: Uploads, trails: Trails, logs: Mapping[TopicIdPartition, CutLog | None], now_s: int
+) -> dict[TopicIdPartition, bytes]:
+    """Add the ranges to upload again to `uploads`, and return the extents that they will replace. May pause."""
+    old_rows = {}
+    for key, trail in sliced(trails.items()):
+        log = logs.get(key)
+        if log is None or not trail.is_whole or not trail.rows:
+            continue
+        indexes = extents_to_rewrite(trail, log, now_s)
+        if not indexes:
+            continue
+        first = trail.extent(indexes[0])
+        last = trail.extent(indexes[-1])
+        old_rows[key] = trail.between(indexes.start, indexes.stop)
+        rewritten = Trail(start=max(first.start, trail.needed_from), end=last.end)
+        uploads.add(key, rewritten, last_epoch=last.epoch, is_fragment=len(indexes) < trail.length)
+    return old_rows
+
+
+def extents_to_rewrite(trail: Trail, log: CutLog, now_s: int) -> range:
+    """The indexes of the extents to upload again. The range is empty if none is worth it. May pause."""
+    # Compaction may have removed a tombstone below its reach, so the extents there are replaced only all together.
+    compacted = 0
+    if log.reach > trail.needed_from:
+        compacted = trail.count_until(log.reach - 1) + 1
+        if _needs_new_copy(trail, log, compacted=compacted, now_s=now_s):
+            return range(trail.length)
+
+    first = trail.first_shared(compacted)
+    while first < trail.length:
+        sizes = [each.size for each in takewhile(lambda extent: extent.is_shared, trail.extents(first))]
+        indexes = _part_to_merge(trail, first, sizes, now_s)
+        if indexes:
+            return indexes
+        first = trail.first_shared(first + len(sizes))
+    return range(0)
+
+
+def _needs_new_copy(trail: Trail, log: CutLog, *, compacted: int, now_s: int) -> bool:
+    """Whether to upload a compacted log again as a whole. Compaction has reached its first `compacted` extents."""
+    saved_bytes = trail.size_from(0)
+    restore_cost = saved_bytes + EXTENT_BYTES * compacted
+    if restore_cost > 2 * log.size_bytes + OWN_BYTES:
+        return True  # The log has shrunk to less than half of its copy.
+    if saved_bytes > log.size_bytes and _is_old(trail, 0, now_s):
+        return True  # The copy keeps records that compaction has removed.
+    shared = trail.first_shared()
+    return shared < min(compacted, trail.length) and _is_old(trail, shared, now_s)
+
+
+def _part_to_merge(trail: Trail, first: int, sizes: Sequence[int], now_s: int) -> range:
+    """What to merge of a run of shared extents, which begins at the index `first` and has these sizes."""
+    end = first + len(sizes)
+    if _is_old(trail, first, now_s):
+        return range(first, min(end + 1, trail.length))  # With the next extent, they get an object of their own.
+    later_bytes = sum(sizes)
+    if later_bytes >= OWN_BYTES:
+        return range(first, end)
+    for at, size in enumerate(sizes, first):
+        later_bytes -= size
+        if later_bytes >= GROWTH * size:
+            return range(at, end)
+    return range(0)
+
+
+def _is_old(trail: Trail, at: int, now_s: int) -> bool:
+    return trail.extent(at).written_s + AGE_S <= now_s

@@ -1,190 +1,185 @@
-"""Begins a restore and carries it out: creates its topics closed, has them filled, and opens them together.
+"""Carries out the restore that the metadata calls running, in four steps:
 
-Layer 3, on the controller. Each step may be repeated, so a new controller begins at the first one. Invariant: no client reads
-or writes a topic before its records, its groups' positions and the ACLs are in place.
+1. Create its topics, closed to clients.
+2. Give the group coordinators the saved offsets of the groups.
+3. Have the leaders fill the logs from the backup.
+4. Add the missing users, ACLs and configs, and open all topics together.
+
+Layer 3, on the controller. Each step may be repeated, so a new controller, and every retry, begins at the first one.
+Invariant: no client reads or writes a topic before its records, its groups' offsets and the ACLs are in place.
 """
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Collection, Mapping
 from dataclasses import replace
-from functools import partial
-from typing import Final, cast
+from typing import Final, NamedTuple
 
-from raftkafka.broker.backup.controller import choosing
+from raftkafka.broker.backup.controller.choosing import NAMES_MAX
 from raftkafka.broker.backup.controller.fill import Fills
-from raftkafka.broker.backup.group_offsets import read_positions, send_positions
-from raftkafka.broker.backup.reader import Reader
-from raftkafka.broker.backup.sources import Sources
+from raftkafka.broker.backup.controller.group_offsets import read_positions, send_positions
+from raftkafka.broker.backup.controller.restore_start import create_missing_topics, point_of
+from raftkafka.broker.backup.sources import BackupSources
 from raftkafka.broker.controller.context import ControllerContext, Plan
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.commands import Command, SetRestore
-from raftkafka.metadata.decide import mirror_replicas, restores
-from raftkafka.metadata.decide.links import create_mirror, is_of, topics_of
+from raftkafka.metadata.commands import SetRestore
+from raftkafka.metadata.decide import restores, restoring_topics
 from raftkafka.metadata.image import Image
-from raftkafka.model.api.backup import DescribedRestore, RestoreBackup, RestoreBackupResponse
+from raftkafka.model.api.backup import DescribedRestore
 from raftkafka.model.backoff import Backoff
-from raftkafka.model.backup import RESTORE_MARK, Restore, RestoreState
+from raftkafka.model.backup import Restore, RestoreReport, RestoreState
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicId, TopicIdPartition
 from raftkafka.model.kafka_types import fitted
+from raftkafka.model.listing import some
 from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import BadObjectError, StoreError
-from raftkafka.storage.backup import names
-from raftkafka.storage.backup.points import Point
 
 _log = logging.getLogger("raftkafka.backup")
 
-RETRY_MIN_S: Final = 0.1
+PROBLEM: Final = ProblemKey(TaskKind.RESTORE)
 RETRIES: Final = Backoff(first_s=0.2, max_s=2.0)
-TOPICS_AT_ONCE: Final = 200
+CREATION_PAUSE_S: Final = 0.1
+"""The pause after each decision that creates topics."""
 
 
-async def begin_restore(site: ControllerContext, sources: Sources, request: RestoreBackup) -> RestoreBackupResponse:
-    """The request may be a repeated one. Raises ApiError or StoreError."""
+class _Targets(NamedTuple):
+    """Relates the restore's topics to those in the backup, which have other ids."""
 
-    def begun(image: Image) -> Restore | None:
-        last = image.backup.restore
-        return last if last is not None and last.restore_id == request.restore_id else None
-
-    if (restore := begun(site.store.image)) is None:
-        await in_slices(restores.check, site.store.image, request)
-        async with sources.opened(request.source) as reader:
-            prefix, point, plan = await choosing.plan(site, reader, request)
-        restore = new = Restore(
-            restore_id=request.restore_id,
-            point=point.id.name(prefix),
-            sealed_source=sources.sealed(request.source),
-            topic=request.topic,
-            new_name=request.new_name or request.topic,
-            report=plan,
-        )
-
-        def begin(image: Image) -> list[Command]:
-            if begun(image):
-                return []
-            restores.check(image, request)
-            return [SetRestore(restore=new), *_created(site, image, point.image, new)]
-
-        await (in_slices(begin, site.store.image) if request.is_plan else site.commit(begin))
-        if not (request.is_plan or begun(site.store.image)):
-            raise ApiError(ErrorCode.REQUEST_TIMED_OUT, "the metadata has changed meanwhile; try again")
-    return RestoreBackupResponse(prefix=restore.point.split("/")[1], plan=restore.report)
-
-
-def _created(site: ControllerContext, image: Image, saved: Image, restore: Restore) -> Iterator[Command]:
-    """The first of the restore's topics that the cluster lacks. May pause, and raises ApiError."""
-    count, settings = 0, site.live.file
-    least = 1 if restore.topic else min(settings.default_replication_factor, mirror_replicas.broker_count(image))
-    inherited = restores.inherited(image, settings, saved, is_all=not restore.topic)
-    for topic in sliced(restores.restorable(saved, restore.topic)):
-        name = restore.new_name or topic.name
-        if (own := image.topic_by_name(name)) is not None and not is_of(own, topic.topic_id):
-            raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, f"a client has created topic {name!r} meanwhile; delete it")
-        if own is None and (count := count + 1) <= TOPICS_AT_ONCE:
-            yield create_mirror(
-                image,
-                RESTORE_MARK,
-                name,
-                source_topic_id=topic.topic_id,
-                partitions=len(topic.partitions),
-                replication_factors=(mirror_replicas.fewest_replicas(topic), least),
-                configs=restores.configs_for(image, settings, name, {**inherited, **topic.configs}),
-                new_topic_id=site.new_topic_id,
-                random=site.random,
-                shares=site.disks.shares(),
-            )
+    new_ids: Mapping[TopicId, TopicId]
+    """The id of each topic here, by its id in the backup."""
+    saved_partitions: Mapping[TopicIdPartition, TopicIdPartition]
+    """The partition in the backup, for each partition here."""
 
 
 class Restorer:
-    def __init__(self, site: ControllerContext, sources: Sources, restore: Restore) -> None:
-        self._site, self._sources, self.restore = site, sources, restore
-        self._fills: Fills | None = None
-        self._problems = node_problems()
-        self._is_stuck = False
+    """The controller's work on one restore. It never gives up: only the operator cancels a restore."""
 
-    def described(self) -> DescribedRestore:
-        """May pause."""
-        found = describe(self.restore)
-        if (fills := self._fills) is not None:
-            done = sum([each.is_done for each in fills.logs.values()])
-            found = replace(found, copied_bytes=fills.copied_bytes(), finished_partitions=done)
-        if (problem := self._problems.get(ProblemKey(TaskKind.RESTORE))) is not None:
-            return replace(found, problem=fitted(problem.causes[0]), is_stuck=self._is_stuck)
-        return found
+    def __init__(self, context: ControllerContext, sources: BackupSources, restore: Restore) -> None:
+        self.restore = restore
+        self._context = context
+        self._sources = sources
+        self._problems = node_problems()
+        self._fills: Fills | None = None
+        """None until the logs are being filled."""
+        self._needs_damaged_object = False
+        """Whether the problem in the node's table is a missing or damaged object, which no retry repairs."""
+
+    def describe(self) -> DescribedRestore:
+        """The progress and the current problem, for `rk backup status`."""
+        described = describe_stored(self.restore)
+        if self._fills is not None:
+            described = replace(
+                described, copied_bytes=self._fills.copied_bytes(), finished_partitions=self._fills.finished_count()
+            )
+        problem = self._problems.get(PROBLEM)
+        if problem is not None:
+            described = replace(described, problem=fitted(problem.causes[0]), is_stuck=self._needs_damaged_object)
+        return described
 
     async def run(self) -> None:
-        while self._site.store.image.backup.running == self.restore:
-            await runner.retry(self._try, on=(ApiError, StoreError), backoff=RETRIES)
+        """Work until the restore has ended. An attempt returns without ending it if a leader changes at the last moment."""
+        while self._context.store.image.backup.running == self.restore:
+            await runner.retry(self._attempt, on=(ApiError, StoreError), backoff=RETRIES)
 
-    async def _try(self) -> None:
+    async def _attempt(self) -> None:
         try:
-            await self._attempt(self._sources.of_restore(self.restore))
+            await self._take_steps()
         except (ApiError, StoreError) as error:
-            self._is_stuck = isinstance(error, BadObjectError)
+            self._needs_damaged_object = isinstance(error, BadObjectError)
             raise
 
-    async def _commit(self, plan: Plan) -> None:
-        await self._site.commit(lambda image: plan(image) if image.backup.running == self.restore else ())
-
-    async def _attempt(self, reader: Reader) -> None:
-        site, restore = self._site, self.restore
-        prefix, point_id = cast("tuple[str, names.PointId]", names.parse_point(restore.point))
+    async def _take_steps(self) -> None:
+        reader = self._sources.of_restore(self.restore)
+        prefix, point_id = point_of(self.restore)
         point = await reader.point(prefix, point_id)
-        while await in_slices(lambda: any(_created(site, site.store.image, point.image, restore))):
-            await self._commit(lambda image: _created(site, image, point.image, restore))
-            await runner.pause(RETRY_MIN_S)
-        new_ids, sources = await in_slices(self._marked)
-        groups = await read_positions(reader, prefix, point, new_ids)
-        refused = await send_positions(site, groups)
-        await self._commit(partial(restores.positioned, topic_ids=new_ids.values()))
-        runner.succeeded()
-        self._fills = fills = Fills(site, reader, prefix, point, sources)
-        while not await fills.step(restore.restore_id):
-            problem, self._is_stuck = fills.problem()
-            if problem is None:
-                runner.succeeded()
-            else:
-                runner.failed(problem)
-                runner.progressed()
-            if not site.store.image.topics.keys() >= set(new_ids.values()):
+
+        await self._create_topics(point.image)
+        targets = await in_slices(_targets_in, self._context.store.image)
+        topic_ids = set(targets.new_ids.values())
+
+        groups = await read_positions(reader, prefix, point, targets.new_ids)
+        refused = await send_positions(self._context, groups)
+        await self._commit(lambda image: restoring_topics.publish_group_offsets(image, targets.new_ids.values()))
+        runner.succeeded()  # Whatever an earlier attempt has met in these steps is over.
+
+        fills = Fills(self._context, reader, prefix=prefix, point=point, saved_partitions=targets.saved_partitions)
+        self._fills = fills
+        while not await fills.step(self.restore.restore_id):
+            self._report_problem_of(fills)
+            if not self._context.store.image.topics.keys() >= topic_ids:
                 raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, "a topic was deleted meanwhile, and is created again")
-        await self._finish(point, fills, len({each.group_id for each in groups} - refused), sorted(refused))
 
-    def _marked(self) -> tuple[dict[TopicId, TopicId], dict[TopicIdPartition, TopicIdPartition]]:
-        """The topics here by their ids in the point, and the partitions in the point by those here."""
-        topics = topics_of(self._site.store.image, RESTORE_MARK)
-        new_ids = {each.mirror.source_topic_id: each.topic_id for each in topics if each.mirror is not None}
-        return new_ids, {
-            TopicIdPartition(topic.topic_id, each.index): TopicIdPartition(source_id, each.index)
-            for source_id, topic in sliced(zip(new_ids, topics, strict=True))
-            for each in topic.partitions
-        }
+        restored_groups = {each.group_id for each in groups} - refused
+        report = _final_report(self.restore.report, groups=len(restored_groups), refused_groups=refused)
+        await self._finish(point.image, fills, report)
 
-    async def _finish(self, point: Point, fills: Fills, groups: int, refused: list[str]) -> None:
-        restore, text = self.restore, "groups that are not restored, because of their kind here or their size"
-        notes = (*restore.report.notes, *[f"{text}: {choosing.some(refused)}"] * bool(refused))
-        report = replace(restore.report, groups=groups, notes=notes)
-        ended = SetRestore(restore=replace(restore, state=RestoreState.DONE, sealed_source=b"", report=report))
-        if not restore.topic:
-            await self._commit(lambda image: restores.lacking(image, point.image))
-        await self._commit(lambda image: [*restores.opened(image, point.image, fills.logs), ended])
-        if self._site.store.image.backup.restore == ended.restore:
+    async def _create_topics(self, saved: Image) -> None:
+        def lacks_a_topic() -> bool:
+            return any(create_missing_topics(self._context, self._context.store.image, saved, self.restore))
+
+        while await in_slices(lacks_a_topic):
+            await self._commit(lambda image: create_missing_topics(self._context, image, saved, self.restore))
+            await runner.pause(CREATION_PAUSE_S)
+
+    def _report_problem_of(self, fills: Fills) -> None:
+        """Put the worst failure of a partition into the node's table. Logs that stand still without one are a stall."""
+        failure = fills.worst_failure()
+        if failure is not None:
+            self._needs_damaged_object = failure.is_damaged
+            runner.failed(failure.cause)
+            runner.progressed()  # The problem says why nothing moves, so a stall would only repeat it.
+        elif self._problems.get(PROBLEM) is not None:
+            runner.succeeded()
+
+    async def _finish(self, saved: Image, fills: Fills, report: RestoreReport) -> None:
+        if not self.restore.topic:
+            await self._commit(lambda image: restores.add_missing(image, saved))
+        done = replace(self.restore, state=RestoreState.DONE, sealed_source=b"", report=report)
+        # The metadata refuses to end a restore while any of its topics is closed.
+        await self._commit(lambda image: [*restores.open_topics(image, saved, fills.logs), SetRestore(restore=done)])
+        if self._context.store.image.backup.restore == done:
             _log.info("the restore is done: %d topics, %d bytes", report.topics, report.size_bytes)
 
+    async def _commit(self, plan: Plan) -> None:
+        """Commit the plan's commands, unless the restore has been cancelled by their turn."""
+        await self._context.commit(lambda image: plan(image) if image.backup.running == self.restore else ())
 
-def describe(restore: Restore) -> DescribedRestore:
-    report, is_done = restore.report, restore.state is RestoreState.DONE
-    return DescribedRestore(
+
+def _targets_in(image: Image) -> _Targets:
+    """May pause."""
+    new_ids = {}
+    saved_partitions = {}
+    for topic in sliced(restoring_topics.all_of(image)):
+        saved_id = restoring_topics.saved_id_of(topic)
+        new_ids[saved_id] = topic.topic_id
+        for partition in topic.partitions:
+            key = TopicIdPartition(topic.topic_id, partition.index)
+            saved_partitions[key] = TopicIdPartition(saved_id, partition.index)
+    return _Targets(new_ids=new_ids, saved_partitions=saved_partitions)
+
+
+def _final_report(plan: RestoreReport, *, groups: int, refused_groups: Collection[str]) -> RestoreReport:
+    notes = plan.notes
+    if refused_groups:
+        names = some(sorted(refused_groups), NAMES_MAX)
+        notes += (f"groups that are not restored, because of their kind here or their size: {names}",)
+    return replace(plan, groups=groups, notes=notes)
+
+
+def describe_stored(restore: Restore) -> DescribedRestore:
+    """A restore as the metadata has it, which knows of no progress before the end."""
+    described = DescribedRestore(
         restore_id=restore.restore_id,
         state=restore.state,
         topic=restore.topic,
         new_name=restore.new_name,
-        report=report,
-        copied_bytes=report.size_bytes * is_done,
-        finished_partitions=report.partitions * is_done,
+        report=restore.report,
     )
+    if restore.state is RestoreState.DONE:
+        return replace(described, copied_bytes=restore.report.size_bytes, finished_partitions=restore.report.partitions)
+    return described

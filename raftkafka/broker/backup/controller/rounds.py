@@ -1,24 +1,28 @@
-"""The rounds of a backup: each takes a cut, has the new batches uploaded, and writes a point.
+"""The backup's main loop. Each *round* saves the cluster as it is at one moment, in three steps:
 
-Layer 3, for one term of a controller. Invariants: a point is written after all that it refers to, and only by the owner of
-the prefix (O10). Each point continues the one before, so what it drops is never needed by a later one (O9). No round lists
-the store (O12).
+1. Take a *cut*: an end for each log, such that transactions are whole.
+2. Have the leaders upload the batches up to these ends. Each partition's *trail* lists its runs of batches, or *extents*.
+3. Write a restore point with the metadata and the trails. It is *partial* if the cut or an upload has failed.
+
+Every few rounds, a merge begins beside the rounds, and replaces small extents by larger ones.
+
+Layer 3, for one term of a controller. Invariant (O13): a round without a complete restore point is a problem in the node's
+table.
 """
 
 from __future__ import annotations
 
 import asyncio
-import logging
-from collections.abc import Collection
+from collections.abc import Collection, Container
 from functools import partial
 from typing import Final
 
 from raftkafka.broker.backup.controller.cut import Cut, take_cut
-from raftkafka.broker.backup.controller.leader_requests import confirm_office
-from raftkafka.broker.backup.controller.live_objects import Keeping
+from raftkafka.broker.backup.controller.live_objects import LiveObjects
 from raftkafka.broker.backup.controller.merge import Merged, merge
+from raftkafka.broker.backup.controller.point_chain import PointChain
 from raftkafka.broker.backup.controller.upload import Uploads
-from raftkafka.broker.backup.reader import Reader
+from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.problems import ProblemKey, node_problems
@@ -26,249 +30,262 @@ from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.object_store.service import StoreService
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.commands import NoteSaved
-from raftkafka.metadata.decide import restores
 from raftkafka.metadata.image import Image
-from raftkafka.model.backup import Saved
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import BACKUP
 from raftkafka.model.kafka_types import fitted
 from raftkafka.model.slices import sliced
-from raftkafka.ports.object_store import BadObjectError, StoreError
+from raftkafka.ports.object_store import StoreError
 from raftkafka.ports.peer import MERGES, SAVES
-from raftkafka.storage.backup import names, points, thinning
-from raftkafka.storage.backup.names import PointId
-from raftkafka.storage.backup.points import NO_TRAIL, Ledger, Point, Trails
-from raftkafka.storage.tier import formats
-from raftkafka.storage.tier.blocks import PART_BYTES
-
-_log = logging.getLogger("raftkafka.backup")
+from raftkafka.storage.backup import names
+from raftkafka.storage.backup.points import NO_TRAIL, Trails
+from raftkafka.storage.backup.trail import Trail
 
 PROBLEM: Final = ProblemKey(TaskKind.BACKUP_ROUNDS)
 HOLDS_S: Final = (0.25, 0.5, 1.0, 2.0)
-"""The longest hold of each attempt at a cut. A pause as long follows a failed one."""
+"""How long each attempt at a cut may hold back the commits of transactions. A pause as long follows a failed one."""
 RETRY_S: Final = 1.0
+"""The time from the start of a failed round to the next one, unless the backup's interval is shorter."""
 PROGRESS_S: Final = 60.0
-"""A long round writes a partial point this often, so that the next controller continues its uploads."""
+"""A long round writes a partial restore point this often, so that the next controller continues its uploads."""
 MERGE_EVERY: Final = 6
-LEDGER_SHARE: Final = 4
-"""A ledger is written once the points since the last one have this multiple of its size."""
-LEDGER_MIN_BYTES: Final = 1 << 20
+"""A merge may begin after every so many restore points."""
 
 
 class Rounds:
-    """`newest` is None until it is loaded, or if there is no point."""
+    """Runs the rounds. With `backup.enable=false`, they only drop an earlier backup once it has expired."""
 
-    def __init__(self, site: ControllerContext, services: Services, object_store: StoreService, reader: Reader) -> None:
-        self._site, self._services, self._object_store, self._reader = site, services, object_store, reader
+    def __init__(
+        self, context: ControllerContext, services: Services, object_store: StoreService, reader: BackupReader
+    ) -> None:
+        self._context = context
+        self._services = services
+        self._objects = object_store.objects
+        self._reader = reader
         self._clock = services.clock
-        self._settings = site.live.file.object_store
+        self._settings = context.live.file.object_store
         self._now = asyncio.get_running_loop().time
-        self._tasks = background.Tasks()
-        self._trails: Trails = {}
-        self._ledger, self._ledger_bytes, self._since_ledger = Ledger(), 0, 0
-        self._number = 0
-        self._merging: int | None = None
-        """The generation of a merge that runs, or whose result is in `_merged`."""
-        self._merged: Merged | None = None
-        self._damaged: set[str] = set()
-        self._is_loaded = False
-        self._cut_image = Image.empty()
-        self.newest: Point | None = None
         self._problems = node_problems()
-        self._pause_s = 0.0
-        self._next_round_at = 0.0
+        self._chain = PointChain(context, services, object_store, reader)
+
+        self._trails: Trails = {}
+        """What is uploaded so far. After a failed round, this is more than the newest restore point has."""
+        self._cut_image = Image.empty()
+        """The metadata of the last cut, whose restore point may be yet to come."""
+        self._damaged: set[str] = set()
+        """The names of the objects that the next round must do without."""
         self._uploading = 0
+        """The number of partitions that a long round has yet to upload. It is 0 in other rounds."""
+        self._round_began = 0.0
+        self._period_s = 0.0
+        """The time from the start of the last round to the next one."""
+
+        self._merge_task = background.Tasks()
+        self._merge_generation: int | None = None
+        """The generation in the object names of a merge that runs, or whose result is in `_merged`."""
+        self._merged: Merged | None = None
+
+    async def run(self) -> None:
+        """Repeat the rounds until the task is cancelled."""
+        try:
+            await runner.repeat(self._round, every_s=self._pause_s)
+        finally:
+            await self._merge_task.stop()
+            self._merge_generation = None
+            self._merged = None
 
     def why_behind(self) -> str | None:
-        """Why the newest point is not complete and recent, if so."""
+        """Why the newest restore point is not complete and recent, if so."""
         if self._uploading:
             return f"{self._uploading} partitions are still being uploaded"
         problem = self._problems.get(PROBLEM)
-        return None if problem is None else fitted(problem.causes[0])
+        if problem is None:
+            return None
+        return fitted(problem.causes[0])
 
-    async def run(self) -> None:
-        try:
-            await runner.repeat(self._run_round, every_s=self._time_to_next_round_s)
-        finally:
-            await self._tasks.stop()
-            self._merging = self._merged = None
+    async def live_objects(self) -> LiveObjects:
+        """What the garbage collection must keep. Raises StoreError, or ApiError while that is unknown."""
+        image = self._context.store.image
+        if self._needs_loading(image):
+            raise ApiError(ErrorCode.NOT_CONTROLLER, "the backup is not loaded")
+        prefix = self._objects.prefix()
+        coming = [image, self._cut_image] if self._settings.backup_enable else []
+        newest = self._chain.newest
+        oldest = None
+        last_number = image.backup.saved.number
+        if newest is not None:
+            oldest = await self._reader.point(prefix, newest.kept[0])
+            last_number = newest.id.number
+        return await in_slices(
+            LiveObjects, prefix, last_number=last_number, oldest=oldest, newest=newest, coming=coming
+        )
 
-    async def _run_round(self) -> None:
-        began, pause_s = self._now(), self._settings.backup_interval_ms / 1000
+    def replace_damaged(self, prefix: str, damaged: Collection[str]) -> None:
+        """Let the next round upload again what these objects held. It also does without the current ledger."""
+        newest = self._chain.newest
+        if newest is not None:
+            self._damaged.update(damaged)
+            self._damaged.update(names.name_of(prefix, part) for part in newest.ledger.parts)
+
+    # Timing and reporting
+
+    async def _round(self) -> None:
+        self._round_began = self._now()
+        self._period_s = self._settings.backup_interval_ms / 1000
+        retries_soon = True
         try:
             problem = await self._attempt()
-        except (StoreError, ApiError) as error:
-            pause_s = min(pause_s, RETRY_S)
-            self._note(runner.cause_of(error), grace_s=0.0 if isinstance(error, StoreError) else runner.GRACE_S)
+        except StoreError as error:
+            self._report(runner.cause_of(error), grace_s=0.0)  # No election explains this.
+        except ApiError as error:
+            self._report(runner.cause_of(error))
         else:
-            if problem is not None and self.why_behind() is None:
-                pause_s = min(pause_s, RETRY_S)  # a failover is usually over by then
-            self._note(problem)
+            # A failover is usually over by the retry. If not, more cuts would only hold back more commits.
+            retries_soon = problem is not None and self.why_behind() is None
+            self._report(problem)
         finally:
             self._uploading = 0
-        self._pause_s, self._next_round_at = pause_s, began + pause_s
+        if retries_soon:
+            self._period_s = min(self._period_s, RETRY_S)
 
-    def _time_to_next_round_s(self) -> float:
-        return max(self._next_round_at - self._now(), self._pause_s / 10)
+    def _pause_s(self) -> float:
+        """The rest of the period. Even a round that took longer is followed by a tenth of it."""
+        return max(self._round_began + self._period_s - self._now(), self._period_s / 10)
 
-    async def kept(self) -> Keeping:
-        """Raises StoreError, or ApiError until the newest point is loaded."""
-        image, prefix, newest = self._site.store.image, self._object_store.objects.prefix(), self.newest
-        if not self._is_loaded and (self._settings.backup_enable or image.backup.saved.point):
-            raise ApiError(ErrorCode.NOT_CONTROLLER, "the backup is not loaded")
-        coming = [image, self._cut_image] if self._settings.backup_enable else []
-        ends = newest and (await self._reader.point(prefix, newest.kept[0]), newest)
-        return await in_slices(Keeping, prefix, newest.id.number if newest else image.backup.saved.number, ends, coming)
-
-    def forget(self, damaged: Collection[str]) -> None:
-        """The next point does without these objects."""
-        self._damaged.update(damaged)
-
-    def _note(self, problem: str | None, *, grace_s: float = runner.GRACE_S) -> None:
+    def _report(self, problem: str | None, *, grace_s: float = runner.GRACE_S) -> None:
         if problem is None:
             runner.succeeded()
         else:
             runner.failed(problem, grace_s=grace_s)
 
+    # One round
+
     async def _attempt(self) -> str | None:
-        image, is_enabled = self._site.store.image, self._settings.backup_enable
-        if is_enabled and image.feature_level < BACKUP:
-            await self._site.store.wait_for(lambda it: it.feature_level >= BACKUP, timeout_s=RETRY_S)
-            if self._site.store.image.feature_level < BACKUP:
+        """Do a round's work. Return why it has written no complete restore point, if it should have."""
+        store = self._context.store
+        image = store.image
+        if self._settings.backup_enable and image.feature_level < BACKUP:
+            # A new cluster sets its feature level just after its first election.
+            await store.wait_for(lambda later: later.feature_level >= BACKUP, timeout_s=RETRY_S)
+            if store.image.feature_level < BACKUP:
                 return f"it needs feature level {BACKUP}; run rk cluster upgrade"
-        if not self._is_loaded and (is_enabled or image.backup.saved.point):
-            await self._object_store.owner.confirm()
-            await self._load(self._site.store.image.backup.saved)
-        if is_enabled:
-            return await self._round()
+        if self._needs_loading(image):
+            self._trails = await self._chain.load()
+        if self._settings.backup_enable:
+            return await self._save_cluster()
+
         saved = image.backup.saved
         if saved.point and self._clock.now_ms() - saved.time_ms > self._settings.backup_retention_ms:
-            await self._commit(Saved(number=self._number))
-            self.newest, self._trails = None, {}
+            await self._chain.drop_all()
+            self._trails = {}
         return None
 
-    async def _load(self, saved: Saved) -> None:
-        """A point that is newer than the committed one is valid too: its controller was deposed after writing it."""
-        prefix = self._object_store.objects.prefix()
-        listed = (await self._reader.listed(prefix)).get(prefix, [])
-        self._number = max([saved.number, *[each.number for each in listed]])
-        ids = [each for each in listed if each.number != saved.number or each.name(prefix) == saved.point]
-        if ids := [each for each in ids if saved.point or each.number > saved.number]:
-            try:
-                _, known, newest = await self._reader.catalog(prefix, ids)
-                # If the last points cannot be read, they stay all the same, and those that they have dropped may be gone.
-                self.newest = newest._replace(kept=[*{it.number: it for it in sorted({*known} & {*ids})}.values()])
-                # Copied disks have the prefix, but other records in the same leader epochs.
-                is_ours = newest.image.cluster_id == self._site.store.image.cluster_id
-                if is_ours and newest.id == ids[-1] and newest.id.number >= saved.number:
-                    point = await self._reader.point(prefix, newest.id)
-                    self._trails, self._ledger = point.trails, point.ledger
-            except BadObjectError as error:
-                _log.error("the backup uploads everything again, because %s", error)
-        self._is_loaded = True
+    def _needs_loading(self, image: Image) -> bool:
+        has_backup = self._settings.backup_enable or bool(image.backup.saved.point)
+        return has_backup and not self._chain.is_loaded
 
-    async def _round(self) -> str | None:
-        """Why its point is not complete, if so."""
+    async def _save_cluster(self) -> str | None:
+        """Cut, upload and write a restore point. Return why it is partial, if so."""
         began_ms = self._clock.now_ms()
-        await in_slices(self._replace_rows)
-        for hold_s in HOLDS_S:
-            cut = await take_cut(self._site, self._services, hold_s)
-            if cut.problem is None or hold_s == HOLDS_S[-1]:
-                break
-            await runner.pause(hold_s)
+        # This comes before the cut, because a merge's copy of a compacted log fits only later ends.
+        await in_slices(self._revise_trails)
+        cut = await self._take_cut()
         self._cut_image = cut.image
-        uploads = Uploads(self._site, self._clock, generation=self._number + 1, purpose=SAVES)
-        await in_slices(self._aim, cut, uploads)
-        written_at = self._now()
+
+        uploads = Uploads(self._context, self._clock, generation=self._chain.next_number, purpose=SAVES)
+        await in_slices(self._plan_uploads, cut, uploads)
         try:
-            while uploads.wanted:
-                await uploads.step()
-                if uploads.wanted and self._now() > written_at + PROGRESS_S:
-                    self._uploading = len(uploads.wanted)
-                    await self._write(cut, dict(uploads.trails), is_complete=False)
-                    self._note(cut.problem or uploads.problem)
-                    written_at, uploads.generation = self._now(), self._number + 1
+            await self._upload(cut, uploads)
         finally:
-            self._trails = uploads.trails
+            self._trails = uploads.trails  # After a failure, the next round continues these.
         self._trails = await in_slices(_dated, uploads.trails, began_ms)
+
         problem = cut.problem or uploads.problem
-        await self._write(cut, self._trails, is_complete=problem is None)
-        if self._merging is None and not self._number % MERGE_EVERY:
-            self._merging = self._number + 1
-            self._tasks.start(TaskKind.BACKUP_MERGES, partial(self._merge, cut))
+        await self._write_point(cut, self._trails, is_complete=problem is None)
+        if self._merge_generation is None and self._chain.last_number % MERGE_EVERY == 0:
+            self._merge_generation = self._chain.next_number
+            self._merge_task.start(TaskKind.BACKUP_MERGES, partial(self._merge, cut, self._merge_generation))
         return problem
 
-    def _aim(self, cut: Cut, uploads: Uploads) -> None:
-        for key, log in sliced(cut.logs.items()):
-            trail, state = self._trails.get(key, NO_TRAIL), cut.image.partition(key)
-            if log is None or state is None:
-                uploads.trails[key] = trail._replace(is_whole=False)
-            else:
-                uploads.wanted[key], start = log.last_epoch, min(max(log.start, state.head.start), log.end)
-                uploads.set(key, trail._replace(start=start, end=log.end, head=state.head))
+    async def _take_cut(self) -> Cut:
+        """Try ever longer holds until a cut is consistent. The last attempt counts in any case."""
+        for hold_s in HOLDS_S[:-1]:
+            cut = await take_cut(self._context, self._services, hold_s)
+            if cut.problem is None:
+                return cut
+            await runner.pause(hold_s)
+        return await take_cut(self._context, self._services, HOLDS_S[-1])
 
-    async def _merge(self, cut: Cut) -> None:
+    def _plan_uploads(self, cut: Cut, uploads: Uploads) -> None:
+        """Give each partition's trail the range that its log had in the cut. May pause."""
+        for key, log in sliced(cut.logs.items()):
+            trail = self._trails.get(key, NO_TRAIL)
+            state = cut.image.partition(key)
+            if log is None or state is None:
+                uploads.trails[key] = trail._replace(is_whole=False)  # It keeps what earlier rounds have saved.
+                continue
+            # Retention may have raised the start of a remote log after its leader reported.
+            start = min(max(log.start, state.head.start), log.end)
+            uploads.add(key, trail._replace(start=start, end=log.end, head=state.head), last_epoch=log.last_epoch)
+
+    async def _upload(self, cut: Cut, uploads: Uploads) -> None:
+        written_at = self._now()
+        while uploads.pending:
+            await uploads.step()
+            if uploads.pending and self._now() > written_at + PROGRESS_S:
+                self._uploading = len(uploads.pending)
+                await self._write_point(cut, dict(uploads.trails), is_complete=False)
+                self._report(cut.problem or uploads.problem)  # A long upload that moves is no problem.
+                written_at = self._now()
+                uploads.generation = self._chain.next_number
+
+    async def _write_point(self, cut: Cut, trails: Trails, *, is_complete: bool) -> None:
+        await self._chain.append(cut, trails, is_complete=is_complete, merge_generation=self._merge_generation)
+
+    # Changes of the trails between rounds
+
+    async def _merge(self, cut: Cut, generation: int) -> None:
+        uploads = Uploads(self._context, self._clock, generation=generation, purpose=MERGES, are_rewrites=True)
         merged: Merged = {}
-        uploads = Uploads(self._site, self._clock, generation=self._merging or 0, purpose=MERGES, are_rewrites=True)
         try:
             merged = await merge(uploads, self._trails, cut.logs, self._clock.now_ms() // 1000)
         finally:
-            self._merged = merged
+            self._merged = merged  # Even a failed merge has a result, so that the next one can begin.
 
-    def _replace_rows(self) -> None:
-        trails, bad = dict(self._trails), set(map(names.parse_object, self._damaged))
+    def _revise_trails(self) -> None:
+        """Take over the extents of a finished merge, and drop those in damaged objects. May pause."""
+        trails = dict(self._trails)
+        damaged = {names.parse_object(name) for name in self._damaged}
         self._damaged = set()
-        if (merged := self._merged) is not None:
-            self._merging = self._merged = None
-            for key, (old, new) in sliced(merged.items()):
+
+        merged = self._merged
+        if merged is not None:
+            self._merge_generation = None
+            self._merged = None
+            for key, replacement in sliced(merged.items()):
                 if key in trails:
-                    trails[key] = trails[key]._replace(rows=trails[key].rows.replace(old, new))
-        for key, trail in sliced(trails.items() if bad else ()):
-            first = next((each for each in trail.extents() if (each.generation, each.token) in bad), None)
-            trails[key] = trail if first is None else trail.until(first.start)
-        if not bad.isdisjoint(self._ledger.parts):
-            self._ledger = Ledger()
+                    # Nothing changes if the trail has lost some of the old extents meanwhile.
+                    rows = trails[key].rows.replace(replacement.old_rows, replacement.new_rows)
+                    trails[key] = trails[key]._replace(rows=rows)
+
+        if damaged:
+            trails = {key: _before_damage(trail, damaged) for key, trail in sliced(trails.items())}
+        if not damaged.isdisjoint(self._chain.ledger.parts):
+            self._chain.drop_ledger()
         self._trails = trails
 
-    async def _write(self, cut: Cut, trails: Trails, *, is_complete: bool) -> None:
-        site, objects, before = self._site, self._object_store.objects, self.newest
-        await confirm_office(self._services)
-        await self._object_store.owner.confirm()
-        prefix, number = objects.prefix(), self._number + 1
-        if self._since_ledger > max(LEDGER_MIN_BYTES, LEDGER_SHARE * self._ledger_bytes):
-            await self._write_ledger(prefix, number, trails)
-        point_id = PointId(number, cut.time_ms, site.random.getrandbits(64), is_complete)
-        departed = {} if before is None else await in_slices(thinning.departed_after, before, cut.image)
-        running = site.store.image.backup.running
-        restored = None if running is None else names.parse_point(running.point)
-        kept = thinning.thinned(
-            [*(before.kept if before else ()), point_id],
-            departed,
-            retention_ms=self._settings.backup_retention_ms,
-            in_use=None if restored is None else restored[1],
-        )
-        point = Point(self._merging or number + 1, kept, departed, cut.committing, self._ledger, trails, cut.image)
-        stored = point._replace(image=restores.with_defaults(cut.image, site.live.file))
-        packed = await in_slices(points.encode_trails, trails, self._ledger.trails)
-        await objects.put(name := point_id.name(prefix), await in_slices(points.encode, name, stored, packed))
-        self._number, self.newest, self._since_ledger = number, point, self._since_ledger + len(packed)
-        complete_ms = next((each.time_ms for each in reversed(kept) if each.is_complete), 0)
-        await self._commit(Saved(number=number, point=name, time_ms=cut.time_ms, complete_ms=complete_ms))
 
-    async def _write_ledger(self, prefix: str, generation: int, trails: Trails) -> None:
-        content, parts = await in_slices(points.encode_trails, trails, {}), []
-        for at in range(0, len(content), PART_BYTES):
-            parts.append((generation, self._site.random.getrandbits(64)))
-            name = names.name_of(prefix, parts[-1], names.LEDGER)
-            await self._object_store.objects.put(name, formats.seal(name, content[at : at + PART_BYTES]))
-        self._ledger, self._ledger_bytes, self._since_ledger = Ledger(parts, trails), len(content), 0
-
-    async def _commit(self, saved: Saved) -> None:
-        await self._site.commit(lambda _: [NoteSaved(saved=saved)])
-        if self._site.store.image.backup.saved != saved:
-            raise ApiError(ErrorCode.NOT_CONTROLLER, "another controller has committed a point")
+def _before_damage(trail: Trail, damaged: Container[names.ObjectId | None]) -> Trail:
+    """The trail up to its first extent in a damaged object. May pause."""
+    for extent in trail.extents():
+        if extent.object_id in damaged:
+            return trail.until(extent.start)
+    return trail
 
 
 def _dated(trails: Trails, time_ms: int) -> Trails:
-    return {key: each._replace(since_ms=time_ms) if each.is_whole else each for key, each in sliced(trails.items())}
+    """Note in each whole trail that it has all tombstones from before `time_ms`. May pause."""
+    dated = {}
+    for key, trail in sliced(trails.items()):
+        dated[key] = trail._replace(since_ms=time_ms) if trail.is_whole else trail
+    return dated

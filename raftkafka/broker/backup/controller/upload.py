@@ -1,4 +1,8 @@
-"""Has the leaders extend trails up to the ends that are wanted, in steps of some seconds. Layer 3, on the controller."""
+"""Has the leaders upload the batches that a backup lacks, in steps of some seconds. Layer 3, on the controller.
+
+A partition's *trail* lists its *extents*, which are the runs of its batches in the store. Each step asks the leaders for the
+batches after the last extents, and appends the new extents to the trails.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
-from raftkafka.broker.backup.controller.leader_requests import ask, by_leader, named
+from raftkafka.broker.backup.controller.leader_requests import ask, by_leader, partition_name
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.turns import in_slices
@@ -21,90 +25,137 @@ from raftkafka.ports.clock import Clock
 from raftkafka.storage.backup.trail import Trail
 
 ATTEMPTS: Final = 3
+"""A partition is given up after so many failures, so that it does not hold up the others."""
 RETRY_S: Final = 0.2
 
 
 class Uploads:
-    """`wanted` has the last epoch of each trail that is still to reach its `end`. A trail that does becomes whole.
+    """The uploads of one round or one merge. The caller adds trails, and calls `step` while any is `pending`.
 
-    With `are_rewrites`, an extent must be exactly what it replaces, or else belong to a new copy of the whole log.
+    With `are_rewrites`, the new extents replace extents that the backup has. Each must then be exactly what it replaces, or
+    else belong to a new copy of the whole log. So such an upload fails where a round would adapt its trail.
     """
 
     def __init__(
-        self, site: ControllerContext, clock: Clock, *, generation: int, purpose: str, are_rewrites: bool = False
+        self, context: ControllerContext, clock: Clock, *, generation: int, purpose: str, are_rewrites: bool = False
     ) -> None:
-        self._site, self._clock, self._purpose, self._are_rewrites = site, clock, purpose, are_rewrites
+        self._context = context
+        self._clock = clock
+        self._purpose = purpose
+        self._are_rewrites = are_rewrites
         self.generation = generation
+        """A part of the new objects' names, which keeps the garbage collection from deleting them."""
+        self.trails: dict[TopicIdPartition, Trail] = {}
+        """The trails so far. One becomes whole when its extents reach its end."""
+        self.pending: dict[TopicIdPartition, LeaderEpoch] = {}
+        """The partitions that need more uploads, each with the leader epoch that its last record must have."""
+        self.problem: str | None = None
+        """Why a trail will not be whole, if so."""
         self._failures: Counter[TopicIdPartition] = Counter()
         self._overtaken: set[TopicIdPartition] = set()
-        self.trails: dict[TopicIdPartition, Trail] = {}
-        self.wanted: dict[TopicIdPartition, LeaderEpoch] = {}
-        self.continued: set[TopicIdPartition] = set()
-        """The trails without extents that are a part of a longer one."""
-        self.problem: str | None = None
+        """The partitions whose compaction has passed the trail's end, and may have removed values that belong in it."""
+        self._fragments: set[TopicIdPartition] = set()
 
-    def set(self, key: TopicIdPartition, trail: Trail) -> None:
-        """The key is among the `wanted`."""
-        trail = trail.trimmed()
-        last = trail.extent(-1) if trail.rows else None
-        if last is not None and last.end == trail.end and last.epoch != self.wanted[key]:
-            trail, last = trail.until(last.end - 1), None  # an unclean election has replaced records
-        is_saved = trail.needed_from >= trail.end or (last is not None and last.end == trail.end)
-        self.trails[key] = trail._replace(is_whole=is_saved and key not in self._overtaken)
-        if is_saved:
-            del self.wanted[key]
+    def add(self, key: TopicIdPartition, trail: Trail, *, last_epoch: LeaderEpoch, is_fragment: bool = False) -> None:
+        """Extend `trail` up to its `end`. A fragment is a trail that will become a part of a longer one."""
+        self.pending[key] = last_epoch
+        if is_fragment:
+            self._fragments.add(key)
+        self._update(key, trail)
 
     async def step(self) -> None:
-        failures, led = self._failures.total(), await in_slices(by_leader, self._site.store.image, list(self.wanted))
-        await asyncio.gather(*[self._ask(*each) for each in led.items()])
-        if self._failures.total() > failures and self.wanted:
+        """Send one request to each leader of a pending partition, and take the results."""
+        failures_before = self._failures.total()
+        leaders = await in_slices(by_leader, self._context.store.image, list(self.pending))
+        await asyncio.gather(*[self._ask(node_id, keys) for node_id, keys in leaders.items()])
+        if self.pending and self._failures.total() > failures_before:
             await sleep(RETRY_S)
 
+    def _update(self, key: TopicIdPartition, trail: Trail) -> None:
+        """Store a pending partition's trail, and end its uploads if it has all extents."""
+        trail = trail.trimmed()
+        last = trail.last_extent
+        reaches_end = last is not None and last.end == trail.end
+        if last is not None and reaches_end and last.epoch != self.pending[key]:
+            trail = trail.until(last.end - 1)  # An unclean election has replaced the last records.
+            reaches_end = False
+        is_saved = reaches_end or trail.needed_from >= trail.end
+        self.trails[key] = trail._replace(is_whole=is_saved and key not in self._overtaken)
+        if is_saved:
+            del self.pending[key]
+
     async def _ask(self, node_id: NodeId, keys: Sequence[TopicIdPartition]) -> None:
-        jobs = await in_slices(lambda: tuple([self._job(each) for each in sliced(keys)]))
-        request = SaveLogs(broker_id=self._site.live.file.node_id, generation=self.generation, jobs=jobs)
+        jobs = await in_slices(lambda: tuple([self._job(key) for key in sliced(keys)]))
+        request = SaveLogs(broker_id=self._context.live.file.node_id, generation=self.generation, jobs=jobs)
         try:
-            response = await ask(self._site, node_id, request, SaveLogsResponse, self._purpose)
+            response = await ask(self._context, node_id, request, SaveLogsResponse, purpose=self._purpose)
         except ApiError as error:
             response = SaveLogsResponse(problem=error.message)
-        logs = response.logs or [SavedLog(problem=response.problem)] * len(keys)
-        await in_slices(self._take_all, keys, logs)
-        runner.progressed()
-
-    def _take_all(self, keys: Sequence[TopicIdPartition], logs: Sequence[SavedLog]) -> None:
-        for key, saved in sliced(zip(keys, logs, strict=False)):
-            self._take(key, saved)
+        # A response without rows means that the node or the store has failed all jobs.
+        results = response.logs or [SavedLog(problem=response.problem)] * len(keys)
+        await in_slices(self._take_results, keys, results)
+        runner.progressed()  # Failures count too, because ATTEMPTS bounds them.
 
     def _job(self, key: TopicIdPartition) -> SaveJob:
-        trail, now_ms = self.trails[key], self._clock.now_ms()
-        if not trail.rows:
-            trail = self.trails[key] = trail._replace(since_ms=now_ms)
-        last = trail.extent(-1) if trail.rows else None
+        """What the leader is to upload next for this partition."""
+        now_ms = self._clock.now_ms()
+        trail = self.trails[key]
+        last = trail.last_extent
+        if last is None:
+            # A copy that begins now has no older value whose tombstone it could miss.
+            trail = trail._replace(since_ms=now_ms)
+            self.trails[key] = trail
+
+        # The leader judges by this age whether a compacted log may have lost a tombstone that the trail needs.
+        is_fragment = key in self._fragments
+        age_ms = now_ms - trail.since_ms
+        if is_fragment or age_ms < 0:
+            age_ms = INT64_MAX  # The age is unknown.
+
         return SaveJob(
             topic_id=key.topic_id,
             partition=key.partition,
             offset=trail.needed_from if last is None else last.end,
             end=trail.end,
             epoch=NO_EPOCH if last is None else last.epoch,
-            last_epoch=self.wanted[key],
-            age_ms=INT64_MAX if key in self.continued or now_ms < trail.since_ms else now_ms - trail.since_ms,
-            is_first=last is None and key not in self.continued,
+            last_epoch=self.pending[key],
+            age_ms=age_ms,
+            is_first=last is None and not is_fragment,
         )
 
-    def _take(self, key: TopicIdPartition, saved: SavedLog) -> None:
-        trail, image = self.trails[key], self._site.store.image
+    def _take_results(self, keys: Sequence[TopicIdPartition], results: Sequence[SavedLog]) -> None:
+        """A leader that runs out of time answers only the first jobs. The others stay pending. May pause."""
+        for key, saved in sliced(zip(keys, results, strict=False)):
+            self._take_result(key, saved)
+
+    def _take_result(self, key: TopicIdPartition, saved: SavedLog) -> None:
+        trail = self.trails[key]
         if saved.reach > trail.end and not self._are_rewrites:
             self._overtaken.add(key)
-            self.problem = f"{named(image, key)} was compacted while it was being saved"
+            self.problem = f"{self._name_of(key)} was compacted while it was being saved"
+
         if saved.extents:
-            self.set(key, trail._replace(rows=trail.rows + saved.extents))
+            self._update(key, trail._replace(rows=trail.rows + saved.extents))
         elif saved.valid_until >= 0 and not self._are_rewrites:
-            self.set(key, trail.until(saved.valid_until))
+            # The log does not continue the later extents, so they are dropped and uploaded again.
+            self._update(key, trail.until(saved.valid_until))
         else:
-            self._failures[key] += 1
-            state = image.partition(key)
-            if state is not None and state.head.start <= trail.start and state.head.end > trail.head.end:
-                # The tier has grown, and its segments may have left the disk.
-                self.set(key, trail if self._are_rewrites else trail._replace(head=state.head))
-            if self._failures[key] >= ATTEMPTS and self.wanted.pop(key, None) is not None:
-                self.problem = f"{named(image, key)} cannot be saved: {saved.problem}"
+            self._take_failure(key, saved.problem)
+
+    def _take_failure(self, key: TopicIdPartition, cause: str | None) -> None:
+        self._failures[key] += 1
+        if not self._are_rewrites:
+            self._follow_remote_log(key)
+        if self._failures[key] >= ATTEMPTS and key in self.pending:
+            del self.pending[key]
+            self.problem = f"{self._name_of(key)} cannot be saved: {cause}"
+
+    def _follow_remote_log(self, key: TopicIdPartition) -> None:
+        """If a tiered partition's remote log has grown, rely on it: those segments may have left the leader's disk."""
+        trail = self.trails[key]
+        state = self._context.store.image.partition(key)
+        if state is not None and state.head.start <= trail.start and state.head.end > trail.head.end:
+            self._update(key, trail._replace(head=state.head))
+
+    def _name_of(self, key: TopicIdPartition) -> str:
+        return partition_name(self._context.store.image, key)

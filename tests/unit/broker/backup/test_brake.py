@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.backup.leader.cut import BRAKE_S, Brake
+from raftkafka.broker.backup.leader.compaction_brake import BRAKE_S, Brake
 from raftkafka.model.fields import INT64_MAX
 
-PATIENCE_S = 100
+TIMEOUT_S = 100
 
 
 @pytest.fixture
@@ -17,7 +17,7 @@ def clock():
 
 @pytest.fixture
 def brake(clock):
-    return Brake(lambda: clock.now, PATIENCE_S)
+    return Brake(lambda: clock.now, TIMEOUT_S)
 
 
 def test_compaction_stays_below_the_cut_before_the_last(brake):
@@ -30,9 +30,9 @@ def test_compaction_stays_below_the_cut_before_the_last(brake):
 
 def test_compaction_goes_on_when_the_controller_is_silent(brake, clock):
     brake.cut(10)
-    clock.now += PATIENCE_S - 1
+    clock.now += TIMEOUT_S - 1
     brake.renew()
-    clock.now += PATIENCE_S - 1
+    clock.now += TIMEOUT_S - 1
     assert brake() == 10
     clock.now += 1
     assert brake() == INT64_MAX

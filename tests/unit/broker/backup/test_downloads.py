@@ -16,7 +16,7 @@ from raftkafka.ports.object_store import BadObjectError, StoreError
 
 
 class Bucket:
-    """Stands for a `Reader` and its store. Requests wait while `is_open` is not set."""
+    """Stands for a `BackupReader` and its store. Requests wait while `is_open` is not set."""
 
     def __init__(self, **sizes):
         self.store, self.requests, self.running, self.is_open = self, [], 0, asyncio.Event()

@@ -2,10 +2,9 @@
 
 import pytest
 
-from raftkafka.broker.backup.controller.merge import AGE_S, rewritten
-from raftkafka.broker.backup.leader.upload import OWN_BYTES
+from raftkafka.broker.backup.controller.merge import AGE_S, extents_to_rewrite
 from raftkafka.model.api.backup_steps import CutLog
-from raftkafka.storage.backup.trail import Trail
+from raftkafka.storage.backup.trail import OWN_BYTES, Trail
 from tests.unit.storage.backup.trails import row
 
 OWN = OWN_BYTES
@@ -17,7 +16,7 @@ def span(sizes, *, now_s=0, reach=0, log_bytes=None):
     ends = {"start": 0, "end": 10 * len(sizes)}
     size = sum(sizes) if log_bytes is None else log_bytes
     log = CutLog(topic_id=bytes(16), partition=0, leader_epoch=0, last_epoch=0, reach=reach, size_bytes=size, **ends)
-    return list(rewritten(Trail(**ends, is_whole=True, rows=rows), log, now_s))
+    return list(extents_to_rewrite(Trail(**ends, is_whole=True, rows=rows), log, now_s))
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.cli.backup import command
+from raftkafka.cli.backup import command, following
 from raftkafka.cli.backup.source import source_of
 from raftkafka.cli.consume.times import Time
 from raftkafka.cli.main import main
@@ -63,7 +63,7 @@ def controller(monkeypatch):
 
 
 def test_a_restore_is_followed_through_outages(controller, monkeypatch, capsys):
-    monkeypatch.setattr(command, "_PERSISTS_S", 0)
+    monkeypatch.setattr(following, "_PERSISTS_S", 0)
     outages = [ApiError(code, "down") for code in (ErrorCode.NOT_CONTROLLER, ErrorCode.BROKER_NOT_AVAILABLE)]
     controller.states = [RUNNING, *outages, *[replace(RUNNING, problem="t-0 has no leader")] * 3, DONE]
     assert main(["backup", "restore"]) == 0
@@ -74,7 +74,7 @@ def test_a_restore_is_followed_through_outages(controller, monkeypatch, capsys):
 
 
 def test_a_problem_that_passes_is_not_shown(controller, monkeypatch, capsys):
-    monkeypatch.setattr(command, "_PERSISTS_S", 3_600)
+    monkeypatch.setattr(following, "_PERSISTS_S", 3_600)
     controller.states = [replace(RUNNING, problem="t-0 has no leader"), DONE]
     assert main(["backup", "restore", "--json"]) == 0
     out, err = capsys.readouterr()

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.metadata import commands
-from raftkafka.metadata.decide import restores
+from raftkafka.metadata.decide import restored_configs, restores
 from raftkafka.metadata.image import ALL_BROKERS
 from raftkafka.model.api.backup import RestoreBackup
 from raftkafka.model.api.backup_steps import FilledLog
@@ -75,16 +75,16 @@ def test_a_tiered_topic_stays_tiered_only_with_a_store():
         {"remote.storage.enable": "true", "local.retention.ms": "1", "retention.ms": "9"},
     )
     with_store = replace(SETTINGS, object_store=ObjectStoreSettings(url="file:///objects"))
-    assert restores.configs_for(image, with_store, "t", saved) == saved
-    assert restores.configs_for(image, SETTINGS, "t", saved) == {"retention.ms": "9"}
+    assert restored_configs.configs_for(image, with_store, "t", saved) == saved
+    assert restored_configs.configs_for(image, SETTINGS, "t", saved) == {"retention.ms": "9"}
 
 
 def test_topics_keep_a_retention_that_they_had_from_the_settings():
     image, forever = new_cluster().image, replace(SETTINGS, log=LogSettings(retention_ms=-1))
-    saved = restores.with_defaults(image, forever)
-    assert restores.inherited(image, SETTINGS, saved, is_all=True) == {"retention.ms": "-1"}
-    assert restores.inherited(image, forever, saved, is_all=True) == {}
-    assert list(restores.lacking(image, saved)) == []
+    saved = restored_configs.with_defaults(image, forever)
+    assert restored_configs.inherited(image, SETTINGS, saved, is_whole_cluster=True) == {"retention.ms": "-1"}
+    assert restored_configs.inherited(image, forever, saved, is_whole_cluster=True) == {}
+    assert list(restores.add_missing(image, saved)) == []
 
 
 def test_only_missing_rights_and_configs_are_added():
@@ -103,16 +103,16 @@ def test_only_missing_rights_and_configs_are_added():
     lost, new, wanted = new_cluster(), new_cluster(), new_cluster()
     for cluster, number, keys in ((lost, 50_000, 2), (new, 46_000, 1), (wanted, 50_000, 2), (wanted, 46_000, 1)):
         add(cluster, number, keys)
-    new.apply(*restores.lacking(new.image, lost.image))
+    new.apply(*restores.add_missing(new.image, lost.image))
     for name in ("acls", "ip_rates", "client_quotas", "group_configs", "broker_configs"):
         assert getattr(new.image, name) == getattr(wanted.image, name)
-    assert list(restores.lacking(new.image, lost.image)) == []
+    assert list(restores.add_missing(new.image, lost.image)) == []
 
 
 def test_topics_open_together_and_new_producers_get_unused_ids():
     cluster = new_cluster("a", "b")
     saved = replace(new_cluster().image, next_producer_id=5_000)
-    cluster.apply(*restores.opened(cluster.image, saved, filled(cluster)), DONE)
+    cluster.apply(*restores.open_topics(cluster.image, saved, filled(cluster)), DONE)
     for topic in cluster.image.topics.values():
         assert (topic.is_mirrored, topic.mirror.end_offsets) == (False, (7, 8))
         assert cluster.image.next_producer_id >= topic.mirror.foreign_ids_below >= 5_000
@@ -121,23 +121,23 @@ def test_topics_open_together_and_new_producers_get_unused_ids():
 def test_no_topic_opens_without_a_report_of_each_current_leader():
     cluster = new_cluster("a", "b")
     logs = filled(cluster)
-    assert not restores.opened(cluster.image, cluster.image, dict(list(logs.items())[:-1]))
-    assert restores.opened(cluster.image, cluster.image, logs)
+    assert not restores.open_topics(cluster.image, cluster.image, dict(list(logs.items())[:-1]))
+    assert restores.open_topics(cluster.image, cluster.image, logs)
     cluster.change("b", leader=2)
-    assert not restores.opened(cluster.image, cluster.image, logs)
+    assert not restores.open_topics(cluster.image, cluster.image, logs)
 
 
 def test_cancelling_deletes_only_the_marked_topics_and_may_be_repeated():
     cluster = new_cluster("marked")
     cluster.create("own", (1,))
-    cluster.apply(*restores.cancelled(cluster.image, "first"))
+    cluster.apply(*restores.cancel(cluster.image, "first"))
     restore = cluster.image.backup.restore
     assert (list(cluster.image.topic_ids), restore.state, restore.sealed_source) == (
         ["own"],
         RestoreState.CANCELLED,
         b"",
     )
-    assert restores.cancelled(cluster.image, "first") == []
+    assert restores.cancel(cluster.image, "first") == []
 
 
 def test_another_restore_or_a_finished_one_cannot_be_cancelled():
@@ -145,5 +145,5 @@ def test_another_restore_or_a_finished_one_cannot_be_cancelled():
     finished.apply(set_restore(), DONE)
     for cluster, restore_id in ((new_cluster(), "first"), (new_cluster("marked"), "other"), (finished, "first")):
         with pytest.raises(ApiError) as raised:
-            restores.cancelled(cluster.image, restore_id)
+            restores.cancel(cluster.image, restore_id)
         assert raised.value.code is ErrorCode.RESOURCE_NOT_FOUND
