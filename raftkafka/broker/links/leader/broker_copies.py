@@ -16,6 +16,7 @@ from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.source import Received, TopicPartitionTuple
 from raftkafka.replica.read_size import ReadSize
+from raftkafka.replica.throttle import Throttle
 
 RESPONSE_BYTES_MAX: Final = 8 << 20
 WAIT_S: Final = 0.5
@@ -33,7 +34,9 @@ class Pace:
     """How one copy can be read. It outlasts the fetcher."""
 
     size: ReadSize = field(default_factory=lambda: ReadSize(RESPONSE_BYTES_MAX, most=RESPONSE_BYTES_MAX))
+    """The most that a fetch asks for."""
     is_straggler: bool = False
+    """Whether the broker has passed the copy over, so that it is read outside the session."""
     failures: int = 0
     """The reads in a row that were meant for this straggler, and have returned nothing."""
     why: str | None = None
@@ -43,6 +46,13 @@ class Pace:
 def is_behind(copy: Copy) -> bool:
     """Whether the source owes the copy records, or has yet to tell its end."""
     return copy.source_end < 0 or copy.wanted(1).offset < copy.source_end
+
+
+def within_throttle(max_bytes: int, throttle: Throttle | None) -> int:
+    """Limit a response to a quarter of a second at the throttled rate, so that the traffic stays even."""
+    if throttle is None:
+        return max_bytes
+    return min(max_bytes, throttle.rate // 4 + 1)
 
 
 class BrokerCopies:
@@ -65,54 +75,60 @@ class BrokerCopies:
         self._start_moved = start_moved
         self._removed = removed
         self._now = asyncio.get_running_loop().time
-        self._unsure: list[Copy] = []
+        self._needing_tombstones: list[Copy] = []
 
     def add(self, copy: Copy, pace: Pace) -> None:
-        self.copies[copy.place], self.paces[copy] = copy, pace
+        self.copies[copy.source_partition] = copy
+        self.paces[copy] = pace
 
     def remove(self, copy: Copy) -> bool:
         """False if the copy is not here."""
         if self.paces.pop(copy, None) is None:
             return False
-        if self.copies.get(copy.place) is copy:
-            del self.copies[copy.place]
+        if self.copies.get(copy.source_partition) is copy:
+            del self.copies[copy.source_partition]
         self._removed(copy)
         return True
 
     def fail(self, copy: Copy, problem: str) -> None:
+        """Give the copy back, unless it has left already."""
         if self.remove(copy):
             self._give_back(copy, problem)
 
     def take(self, copy: Copy, received: Received) -> bool:
         """True if the copy is still here, and has advanced or wants something else. May pause."""
-        log, pace = copy.partition.log, self.paces[copy]
-        before = log.log_end_offset, copy.wanted(RESPONSE_BYTES_MAX)
+        log = copy.partition.log
+        pace = self.paces[copy]
+        end_before = log.log_end_offset
+        wanted_before = copy.wanted(RESPONSE_BYTES_MAX)
         try:
             copy.take(received)
         except Exception as error:  # noqa: BLE001 - the other copies continue
-            self.follow_start(copy)  # that may free the space which the append has lacked
+            self.follow_start(copy)  # That may free the space which the append has lacked.
             self.fail(copy, _problem(copy, error))
         if copy.divergence is not None:
             self.remove(copy)
         if copy not in self.paces:
             return False
-        if log.log_end_offset > before[0]:
+        if log.log_end_offset > end_before:
             pace.size.grow(self._now())
         if copy.needs_tombstones:
-            self._unsure.append(copy)
-        return copy.needs_tombstones or before != (log.log_end_offset, copy.wanted(RESPONSE_BYTES_MAX))
+            self._needing_tombstones.append(copy)
+            return True
+        return log.log_end_offset != end_before or copy.wanted(RESPONSE_BYTES_MAX) != wanted_before
 
     async def find_tombstones(self) -> None:
-        """Call this after the takes of a response."""
-        unsure, self._unsure = self._unsure, []
-        for copy in unsure:
+        """Read the logs of the copies that have asked for it. Call this after the takes of a response."""
+        copies = self._needing_tombstones
+        self._needing_tombstones = []
+        for copy in copies:
             try:
                 await copy.find_tombstones()
             except Exception as error:  # noqa: BLE001 - the other copies continue
                 self.fail(copy, _problem(copy, error))
 
     def follow_start(self, copy: Copy) -> None:
-        """May pause."""
+        """Delete what the source has deleted. May pause."""
         log = copy.partition.log
         before = log.log_start_offset
         try:
@@ -126,5 +142,6 @@ class BrokerCopies:
 def _problem(copy: Copy, error: Exception) -> str:
     if not isinstance(error, ApiError):
         return background.report(TaskKind.LINK_COPY, error, of=copy.partition)
-    is_full = error.code is ErrorCode.KAFKA_STORAGE_ERROR and copy.partition.lacks_space
-    return DISK_FULL if is_full else error.message
+    if error.code is ErrorCode.KAFKA_STORAGE_ERROR and copy.partition.lacks_space:
+        return DISK_FULL
+    return error.message

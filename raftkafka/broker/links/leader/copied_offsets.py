@@ -41,12 +41,15 @@ _Outcome = tuple[ErrorCode, list[_Write]]
 
 
 class OffsetCopier:
+    """Serves the CopyOffsets requests of the controller, for the groups that this node coordinates."""
+
     def __init__(self, *, groups: GroupCoordinator, store: MetadataStore, clock: Clock) -> None:
         self._groups = groups
         self._store = store
         self._clock = clock
 
     async def copy(self, request: CopyOffsets) -> CopyOffsetsResponse:
+        """Begin the writes of all groups, and then wait for them. A group gets the first error of its writes."""
         outcomes = await in_slices(lambda: [self._begin(each) for each in sliced(request.groups)])
         codes = []
         for code, writes in outcomes:
@@ -63,17 +66,22 @@ class OffsetCopier:
                 return ErrorCode.GROUP_ID_NOT_FOUND, []
             if group is not None and _has_members(group):
                 return ErrorCode.NON_EMPTY_GROUP, []
-            return (self._reset if copied.is_share_group else self._commit)(shard, group, copied)
+            if copied.is_share_group:
+                return self._reset(shard, group, copied)
+            return self._commit(shard, group, copied)
         except ApiError as error:
             return error.code, []
 
     def _commit(self, shard: GroupShard, group: Group | None, copied: CopiedGroup) -> _Outcome:
+        """Commit the offsets of a consumer group that are new, or that would expire soon."""
         renew_before_ms = (
             self._clock.now_ms() - shard.parts.node.settings.offsets_retention_ms // RENEWALS_PER_RETENTION
         )
-        code, topics = ErrorCode.NONE, []
+        code = ErrorCode.NONE
+        topics = []
         for topic in sliced(copied.topics):
-            (name, mirror), rows = self._marked(topic), []
+            name, mirror = self._mirror_of(topic)
+            rows = []
             for each in sliced_rows(topic.partitions):
                 own = None if group is None else group.offsets.get(name, each.partition)
                 if own is not None and own.offset > each.offset and _is_progress(own, mirror):
@@ -88,8 +96,8 @@ class OffsetCopier:
                     rows.append(each)
             if rows:
                 topics.append((name, rows))
-        room = shard.log.append_max_bytes - HEADER_BYTES
-        parts = split(copied.group_id, topics, bytes_max=room)
+        bytes_max = shard.log.append_max_bytes - HEADER_BYTES
+        parts = split(copied.group_id, topics, bytes_max=bytes_max)
         return code, [self._write(shard, copied, each) for each in parts]
 
     def _write(self, shard: GroupShard, copied: CopiedGroup, part: Rows[str]) -> _Write:
@@ -101,16 +109,19 @@ class OffsetCopier:
         )
         encoded = shard.log.encoded(plan.records)
         for topic in copied.topics:
-            self._marked(topic)  # once more, after the pauses
+            self._mirror_of(topic)  # The state may have changed at a yield point.
         return self._groups.shard_of(copied.group_id).commit(commit, plan, encoded)
 
     def _reset(self, shard: GroupShard, group: Group | None, copied: CopiedGroup) -> _Outcome:
+        """Move the start offsets of a share group."""
         own = group.membership if group is not None and isinstance(group.membership, ShareMembership) else None
         # The first reset of a group raises its epoch once. Only members raise it further.
         has_read = own is not None and own.generation > FIRST_EPOCH + 1
-        code, topics = ErrorCode.NONE, []
+        code = ErrorCode.NONE
+        topics = []
         for topic in sliced(copied.topics):
-            name, rows = self._marked(topic)[0], []
+            name, _ = self._mirror_of(topic)
+            rows = []
             for each in sliced_rows(topic.partitions):
                 state = None if own is None else own.states.get(topic.topic_id, each.partition)
                 start = snapshot.summary(state.snapshot).start_offset if state is not None and state.snapshot else -1
@@ -126,8 +137,8 @@ class OffsetCopier:
         request = AlterShareGroupOffsets(group_id=copied.group_id, topics=tuple(topics))
         return code, [shard.share_states.reset(request)]
 
-    def _marked(self, copied: CopiedTopic) -> tuple[str, Mirror]:
-        """The name and the mark. Raises ApiError unless this node has the mark that the controller has acted on."""
+    def _mirror_of(self, copied: CopiedTopic) -> tuple[str, Mirror]:
+        """The topic's name and mirror state. Raises ApiError unless that is the state that the controller has acted on."""
         topic = self._store.image.topics.get(copied.topic_id)
         if topic is None or topic.mirror is None or topic.mirror.epoch != copied.mirror_epoch:
             raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID)

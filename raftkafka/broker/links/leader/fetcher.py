@@ -20,6 +20,7 @@ from raftkafka.broker.links.leader.broker_copies import (
     BrokerCopies,
     Pace,
     is_behind,
+    within_throttle,
 )
 from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.links.leader.serving_order import ServingOrder
@@ -36,6 +37,7 @@ GROW_WITHIN_S: Final = 1.0
 ROTATION_BYTES: Final = 256 << 20
 """If many partitions are behind, each gets its share of this per turn, so none waits long."""
 THROTTLED_ROTATION_S: Final = 8
+"""Under a throttle, the shares are so small that all partitions get a turn within this time."""
 THROTTLED_SHARE_MIN_BYTES: Final = 128 << 10
 HELD_WAIT_S: Final = 0.05
 """How long the source may delay a response while a partition waits for its replicas."""
@@ -48,7 +50,7 @@ STARVED_S: Final = 15.0
 
 
 class SourceFetcher:
-    """`give_back` and `start_moved` are those of `Intake`."""
+    """The fetch session with one broker of the source. `give_back` and `start_moved` are those of `BrokerCopies`."""
 
     def __init__(
         self,
@@ -70,11 +72,12 @@ class SourceFetcher:
         self._asked: dict[TopicPartitionTuple, Copy] = {}
         """The copies in the session. A response belongs to these, whatever has happened to `copies` meanwhile."""
         self._due: dict[TopicPartitionTuple, None] = {}
-        """The places to look at before the next fetch."""
+        """The partitions whose entries in the session must be renewed before the next fetch."""
         self._added = asyncio.Event()
         self._now = asyncio.get_running_loop().time
-        self._response = ReadSize(CONSUMER_BYTES, least=CONSUMER_BYTES, most=RESPONSE_BYTES_MAX)
+        self._response_size = ReadSize(CONSUMER_BYTES, least=CONSUMER_BYTES, most=RESPONSE_BYTES_MAX)
         self._served_at = self._now()
+        """Since then, a quota of the source has emptied every response."""
 
     @property
     def is_throttled(self) -> bool:
@@ -90,7 +93,7 @@ class SourceFetcher:
         return self._broker_copies.remove(copy)
 
     def _admit(self, copy: Copy) -> None:
-        self._due[copy.place] = None
+        self._due[copy.source_partition] = None
         self._added.set()
 
     def _removed(self, copy: Copy) -> None:
@@ -99,8 +102,8 @@ class SourceFetcher:
 
     def _leave_session(self, copy: Copy) -> None:
         self._order.forget(copy)
-        self._asked.pop(copy.place, None)
-        self._due[copy.place] = None
+        self._asked.pop(copy.source_partition, None)
+        self._due[copy.source_partition] = None
 
     async def run(self) -> None:
         """Fetch until the stream fails or no copy is left. All copies are then given back."""
@@ -116,33 +119,35 @@ class SourceFetcher:
             self._stream.close()
 
     async def _round(self) -> None:
-        max_bytes = self._response.bytes
-        if (throttle := self._throttle()) is not None:
-            if (pause_s := throttle.pause_s(self._now())) > 0:
-                await runner.pause(min(pause_s, WAIT_S))  # the rate may be raised meanwhile
+        """Renew the session, fetch once, and append the response."""
+        throttle = self._throttle()
+        if throttle is not None:
+            pause_s = throttle.pause_s(self._now())
+            if pause_s > 0:
+                await runner.pause(min(pause_s, WAIT_S))  # The rate may be raised meanwhile.
                 return
-            max_bytes = min(max_bytes, throttle.rate // 4 + 1)
+        max_bytes = within_throttle(self._response_size.bytes, throttle)
+
         self._added.clear()
-        await in_slices(self._look)
+        await in_slices(self._renew_session)
         wait_s = HELD_WAIT_S if self._due and not self._order.waiting else WAIT_S
         if not self._asked:
             self._served_at = self._now()
             await runner.pause(wait_s, wake=self._added)
             return
+
         began = self._now()
         received = await self._fetch(wait_s, max_bytes)
         took_s = self._now() - began
-        size, slow = await in_slices(self._take, received)
+        size, held = await in_slices(self._take, received)
         await self._broker_copies.find_tombstones()
         if throttle is not None:
             throttle.record(size, self._now())
-        if took_s > GROW_WITHIN_S:
-            self._response.lower(self._response.bytes // 2, self._now())
-        elif size >= self._response.bytes // 2:
-            self._response.grow(self._now())
+
+        self._adapt_response_size(size, took_s)
         if size < min(SMALL_BYTES, max_bytes) and took_s < SMALL_ROUND_S:
             await sleep(SMALL_ROUND_S - took_s)
-        await self._await_replicas(slow)
+        await self._await_replicas(held)
 
     async def _fetch(self, wait_s: float, max_bytes: int) -> dict[TopicPartitionTuple, Received]:
         began = self._now()
@@ -154,92 +159,121 @@ class SourceFetcher:
                 await in_slices(self._set_aside, list(self._order.waiting))
             raise
 
-    async def _await_replicas(self, slow: list[Copy]) -> None:
+    def _adapt_response_size(self, size: int, took_s: float) -> None:
+        half = self._response_size.bytes // 2
+        if took_s > GROW_WITHIN_S:
+            self._response_size.lower(half, self._now())
+        elif size >= half:
+            self._response_size.grow(self._now())
+
+    async def _await_replicas(self, held: list[Copy]) -> None:
         """A short wait is cheaper than leaving the session and joining it again."""
         deadline = self._now() + HELD_WAIT_S
-        while slow and self._now() < deadline:
+        while held and self._now() < deadline:
             await sleep(COMMIT_POLL_S)
-            while slow and slow[-1].is_ready:
-                slow.pop()
+            while held and held[-1].is_ready:
+                held.pop()
 
-    def _look(self) -> None:
-        due, self._due = self._due, {}
-        count = len(due) + len(self._order.waiting) + 1
-        share = max(CONSUMER_BYTES, ROTATION_BYTES // count)
-        if (throttle := self._throttle()) is not None:
-            share = min(share, max(THROTTLED_SHARE_MIN_BYTES, throttle.rate * THROTTLED_ROTATION_S // count))
-        for place in sliced(due):
-            if (copy := self.copies.get(place)) is not None and copy not in self._stragglers and copy.is_behind_start:
+    # Before a fetch
+
+    def _renew_session(self) -> None:
+        due = self._due
+        self._due = {}
+        share = self._share_of_each(len(due) + len(self._order.waiting) + 1)
+        for name in sliced(due):
+            copy = self.copies.get(name)
+            if copy is not None and copy not in self._stragglers and copy.is_behind_start:
                 self._broker_copies.follow_start(copy)
-            if copy is None or self.copies.get(place) is not copy or copy in self._stragglers:
-                self._stream.forget(place)
+            # That step may have failed or paused, so the copy may have left.
+            if copy is None or self.copies.get(name) is not copy or copy in self._stragglers:
+                self._stream.forget(name)
             else:
                 self._ask_for(copy, share)
 
+    def _share_of_each(self, count: int) -> int:
+        """The bytes that each of `count` partitions may get in its turn."""
+        share = max(CONSUMER_BYTES, ROTATION_BYTES // count)
+        throttle = self._throttle()
+        if throttle is None:
+            return share
+        return min(share, max(THROTTLED_SHARE_MIN_BYTES, throttle.rate * THROTTLED_ROTATION_S // count))
+
     def _ask_for(self, copy: Copy, share: int) -> None:
-        place, pace = copy.place, self._broker_copies.paces[copy]
+        name = copy.source_partition
+        pace = self._broker_copies.paces[copy]
         # A copy that waits for its replicas reads only its last batch, and only if it has records to delete (L7).
-        verifies = not copy.is_verified and copy.partition.earliest_offset < copy.source_start
-        if not (copy.is_ready or verifies):
+        needs_verification = not copy.is_verified and copy.partition.earliest_offset < copy.source_start
+        if not (copy.is_ready or needs_verification):
             self._leave_session(copy)
-            self._stream.forget(place)
-        elif pace.is_straggler:
-            self._stream.forget(place)
+            self._stream.forget(name)
+            return
+        if pace.is_straggler:
+            self._stream.forget(name)
             self._stragglers.add(copy)
-        else:
-            if place not in self._asked:
-                self._stream.forget(place)  # the session may have it for an earlier copy
-            self._asked[place] = copy
-            self._stream.want(place, copy.wanted(min(share, pace.size.bytes) if copy.is_ready else 1))
-            self._note_wait(copy)
-            if copy.is_behind_start:
-                self._due[place] = None
+            return
+        if name not in self._asked:
+            self._stream.forget(name)  # The session may have it for an earlier copy.
+        self._asked[name] = copy
+        max_bytes = min(share, pace.size.bytes) if copy.is_ready else 1
+        self._stream.want(name, copy.wanted(max_bytes))
+        self._note_wait(copy)
 
     def _note_wait(self, copy: Copy) -> None:
+        """Note what a copy in the session still waits for: its turn, or a new log start."""
         if is_behind(copy):
             self._order.wait(copy, self._now())
         else:
             self._order.waiting.pop(copy, None)
+        if copy.is_behind_start:
+            self._due[copy.source_partition] = None
 
-    def _take(self, received: dict[TopicPartitionTuple, Received]) -> tuple[int, list[Copy]]:
-        """The bytes of the response, and the copies that now wait for their replicas."""
-        size, slow = 0, []
-        for place, each in sliced(received.items()):
-            size += len(each.records)
-            if (copy := self._asked.get(place)) is None:
+    # After a fetch
+
+    def _take(self, response: dict[TopicPartitionTuple, Received]) -> tuple[int, list[Copy]]:
+        """Return the bytes of the response, and the copies that now wait for their replicas."""
+        size = 0
+        held = []
+        for name, received in sliced(response.items()):
+            size += len(received.records)
+            copy = self._asked.get(name)
+            if copy is None:
                 continue
-            if self._broker_copies.take(copy, each) and place in self._asked:
-                self._order.served(copy)
-                self._due[place] = None
-                if not copy.is_ready:
-                    slow.append(copy)
-            elif place in self._asked:
+            has_moved = self._broker_copies.take(copy, received)
+            if name not in self._asked:
+                continue  # It has failed, or has left at a yield point.
+            if not has_moved:
                 self._note_wait(copy)
-                if copy.is_behind_start:
-                    self._due[place] = None
+                continue
+            self._order.served(copy)
+            self._due[name] = None
+            if not copy.is_ready:
+                held.append(copy)
         self._end_round(size)
-        return size, slow
+        return size, held
 
     def _end_round(self, size: int) -> None:
-        now, is_throttled = self._now(), self._stream.is_throttled
+        """Turn the copies that the broker does not serve into stragglers."""
+        now = self._now()
+        is_throttled = self._stream.is_throttled
         if size or not is_throttled:
             self._served_at = now
-        if passed := self._order.end_round(now, is_empty=not size and not is_throttled):
+        passed_over = self._order.end_round(now, is_empty=not size and not is_throttled)
+        if passed_over:
             if not size:
-                self._response.lower(self._response.bytes // 2, now)
-            self._set_aside(passed)
+                self._response_size.lower(self._response_size.bytes // 2, now)
+            self._set_aside(passed_over)
         if now - self._served_at > STARVED_S:
             # A throttled response does not tell which partitions have records.
             self._set_aside(list(self._asked.values()), STARVED)
 
     def _set_aside(self, copies: Iterable[Copy], problem: str | None = None) -> None:
         for copy in sliced(copies):
-            if self._asked.get(copy.place) is copy:
+            if self._asked.get(copy.source_partition) is copy:
                 self._broker_copies.paces[copy].is_straggler = True
                 copy.problem = problem or copy.problem
                 self._leave_session(copy)
 
     def _fail_all(self, problem: str) -> None:
-        while self.copies:
+        while self.copies:  # More may be added at a yield point.
             for copy in sliced(list(self.copies.values())):
                 self._broker_copies.fail(copy, problem)

@@ -13,6 +13,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from math import inf
 
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.ids import Offset
 from raftkafka.model.slices import pause, sliced
@@ -37,6 +38,7 @@ class Search:
         return len(self.unseen) <= self.spare or self.next_offset >= self.end
 
     def read(self, piece: memoryview) -> None:
+        """Strike off the producers that have a batch here, and skip to where the others may have one."""
         for _, header in iter_headers(piece):
             if self.unseen.get(header.producer_id, inf) <= header.base_offset < self.end:
                 del self.unseen[header.producer_id]
@@ -55,8 +57,10 @@ class Sightings:
         appended_ms = log.last_append_ms if log.last_append_ms >= 0 else inf
         entries = log.producers.entries
         self._seen_ms: dict[tuple[int, int], float] = {
-            each: min(appended_ms, entries[each[0]].timestamp_ms) for each in first_offsets(log).items()
+            (producer_id, first): min(appended_ms, entries[producer_id].timestamp_ms)
+            for producer_id, first in first_offsets(log).items()
         }
+        """By the producer id and the first offset of the transaction."""
 
     def overdue(self, now_ms: int) -> set[int]:
         """The producers whose markers compaction may have removed by now."""
@@ -64,14 +68,22 @@ class Sightings:
         if not config.compacts or not self._seen_ms:
             return set()
         before_ms = now_ms - config.delete_retention_ms
-        return {each[0] for each in first_offsets(self._log).items() if self._seen_ms.get(each, inf) < before_ms}
+        return {
+            producer_id
+            for producer_id, first in first_offsets(self._log).items()
+            if self._seen_ms.get((producer_id, first), inf) < before_ms
+        }
 
     def note(self, now_ms: int, found: set[int] | None = None) -> None:
         """The source has shown the transactions that are new in the log, and those of the producers in `found`."""
-        self._seen_ms = {
-            each: now_ms if found and each[0] in found else self._seen_ms.get(each, now_ms)
-            for each in first_offsets(self._log).items()
-        }
+        seen_ms: dict[tuple[int, int], float] = {}
+        for transaction in first_offsets(self._log).items():
+            producer_id, _ = transaction
+            if found and producer_id in found:
+                seen_ms[transaction] = now_ms
+            else:
+                seen_ms[transaction] = self._seen_ms.get(transaction, now_ms)
+        self._seen_ms = seen_ms
 
 
 def first_offsets(log: Log) -> dict[int, int]:
@@ -82,9 +94,12 @@ def first_offsets(log: Log) -> dict[int, int]:
 
 async def producers_with_tombstones(log: Log) -> set[int]:
     """Those whose open transactions have one. Raises as `Log.read_cold`."""
-    firsts, end, found = first_offsets(log), log.log_end_offset, set[int]()
+    firsts = first_offsets(log)
+    end = log.log_end_offset
+    found: set[int] = set()
 
     def look(records: bytes) -> int:
+        """Return the offset from which to read on."""
         for position, header in sliced(iter_headers(records)):
             if firsts.get(header.producer_id, inf) <= header.base_offset:
                 if any(value is None for _, _, value in decode_pairs(records, position, check_crc=False)):
@@ -96,6 +111,7 @@ async def producers_with_tombstones(log: Log) -> set[int]:
     while offset < end:
         read = await log.reads.read_cold(Offset(offset), max_bytes=PIECE_BYTES, end=end)
         offset = await in_slices(look, bytes(read.records))
+        runner.progressed()
     return found
 
 
@@ -105,10 +121,12 @@ def is_emptied_marker(header: BatchHeader) -> bool:
 
 
 def before_gap(piece: memoryview) -> memoryview:
-    """The leading batches up to the next place where a marker may have been."""
-    size = expected = 0
+    """The leading batches up to the next offset at which a marker may have been."""
+    size = 0
+    expected = 0
     for _, header in iter_headers(piece):
         if size and (header.base_offset != expected or is_emptied_marker(header)):
             break
-        size, expected = size + header.batch_size, header.next_offset
+        size += header.batch_size
+        expected = header.next_offset
     return piece[:size]

@@ -41,30 +41,27 @@ _IN_STORE: Final[WeakKeyDictionary[Partition, LogEnd]] = WeakKeyDictionary()
 async def log_ends(partitions: Sequence[Partition]) -> dict[Partition, LogEnd]:
     """A partition is missing if it no longer leads, or if its log cannot be read. Downloads go on for the next call."""
     found: dict[Partition, LogEnd] = {}
-    uncached, tiered = list[Partition](), list[Partition]()
+    uncached: list[Partition] = []
+    tiered: list[Partition] = []
 
     def read_cached() -> None:
         for partition in sliced(partitions):
-            log, end = partition.log, partition.log.log_end_offset
             if partition.leader is None:
                 continue
             with _reading(partition):
                 has_remote = partition.is_remote(partition.head.start)
-                # A promotion by force compares no batch, so it needs no object store.
-                is_forced = partition.mirror is not None and partition.mirror.state is MirrorState.FORCING
-                read = log.reads.read(Offset(end - 1), max_bytes=1, end=end) if log.log_start_offset < end else None
-                if partition.earliest_offset == end or (has_remote and is_forced):
-                    found[partition] = LogEnd(end, b"")
-                elif (known := _IN_STORE.get(partition)) is not None and known.offset == end:
-                    found[partition] = known
-                elif read is None or _is_filler(read.records):
-                    (tiered if has_remote else uncached).append(partition)
+                end = _cached_end(partition, has_remote=has_remote)
+                if end is not None:
+                    found[partition] = end
+                elif has_remote:
+                    tiered.append(partition)
                 else:
-                    found[partition] = LogEnd(end, bytes(read.records[:HEADER_BYTES]))
+                    uncached.append(partition)
 
     async def read_all(left: list[Partition]) -> None:
         while left:
-            with _reading(partition := left.pop()):
+            partition = left.pop()
+            with _reading(partition):
                 found[partition] = await _end_of(partition)
             runner.progressed()
 
@@ -76,10 +73,32 @@ async def log_ends(partitions: Sequence[Partition]) -> dict[Partition, LogEnd]:
     return found
 
 
+def _cached_end(partition: Partition, *, has_remote: bool) -> LogEnd | None:
+    """The end, if it is known without a wait for a disk or the object store."""
+    log = partition.log
+    end = log.log_end_offset
+    read = None
+    if log.log_start_offset < end:
+        read = log.reads.read(Offset(end - 1), max_bytes=1, end=end)
+    # A promotion by force compares no batch, so it needs no object store.
+    is_forced = partition.mirror is not None and partition.mirror.state is MirrorState.FORCING
+    if partition.earliest_offset == end or (has_remote and is_forced):
+        return LogEnd(offset=end, header=b"")
+    downloaded = _IN_STORE.get(partition)
+    if downloaded is not None and downloaded.offset == end:
+        return downloaded
+    if read is None or _is_filler(read.records):
+        return None
+    return LogEnd(offset=end, header=bytes(read.records[:HEADER_BYTES]))
+
+
 async def _end_of(partition: Partition) -> LogEnd:
-    offset = (end := partition.log.log_end_offset) - 1
+    """Read backwards from the log end, across the fillers."""
+    end = partition.log.log_end_offset
+    offset = end - 1
     for _ in range(FILLERS_MAX):
-        header = bytes((await read_cold(partition, offset, max_bytes=1, end=end)).records[:HEADER_BYTES])
+        read = await read_cold(partition, offset, max_bytes=1, end=end)
+        header = bytes(read.records[:HEADER_BYTES])
         if not _is_filler(header) or not partition.earliest_offset < read_header(header).base_offset <= offset:
             break
         offset = read_header(header).base_offset - 1
@@ -99,4 +118,4 @@ def _reading(partition: Partition) -> Iterator[None]:
     except (CorruptionError, StorageError) as error:
         partition.take_offline(error)
     except ApiError:
-        return  # the log was closed or trimmed meanwhile, or the object store has failed
+        return  # The log was closed or trimmed meanwhile, or the object store has failed.

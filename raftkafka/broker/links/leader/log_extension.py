@@ -16,7 +16,9 @@ FILLERS_AT_ONCE: Final = 16
 
 
 class LogExtension:
-    """It holds for one leader of the source. `abort` is that of `LostMarkers`. The methods may pause, and raise
+    """Appends a source's batches to a log, and fills the offsets between them. A filler is a batch without records.
+
+    It holds for one leader of the source. `abort` is that of `LostMarkers`. The methods may pause, and raise
     UnknownOutcomeError and what `append` raises.
     """
 
@@ -37,25 +39,28 @@ class LogExtension:
 
     def add(self, new: memoryview, *, source_start: int, now_ms: int) -> bool:
         """Append batches that the log lacks. False if the rest of the response has to be fetched again."""
-        log, markers = self._log, self.markers
+        log = self._log
+        markers = self.markers
         deleted = min(read_header(new).base_offset, source_start) - log.log_end_offset
         if deleted > 0 and not markers.abort_in_deleted(deleted):
             markers.search_survivors(source_start, deleted)
             return False
         while new:
-            head, overdue = read_header(new), markers.sightings.overdue(now_ms)
-            gap_size = head.base_offset - log.log_end_offset
-            if is_emptied_marker(head) and not gap_size and head.producer_id in first_offsets(log):
-                if not markers.abort_emptied(head):
+            first = read_header(new)
+            overdue = markers.sightings.overdue(now_ms)
+            gap_size = first.base_offset - log.log_end_offset
+            if is_emptied_marker(first) and not gap_size and first.producer_id in first_offsets(log):
+                if not markers.abort_emptied(first):
                     return False
-                new = new[head.batch_size :]
+                new = new[first.batch_size :]
                 continue
             if overdue and gap_size > 0 and source_start <= log.log_end_offset:
                 if not markers.abort_overdue(overdue, gap_size, source_start=source_start, now_ms=now_ms):
                     return False
                 overdue.clear()
-            if not self._bridge_to(head.base_offset):
+            if not self._bridge_to(first.base_offset):
                 return False
+            # The next gap may hide the marker of an overdue transaction, so it needs a round of this loop.
             run = before_gap(new) if overdue else new
             self._append(run)
             new = new[len(run) :]

@@ -16,7 +16,9 @@ class UnknownOutcomeError(Exception):
 
 
 class LostMarkers:
-    """`abort` appends a marker for a producer id, with at least the given epoch.
+    """The open transactions of one log, and the search for them at the source.
+
+    `abort` appends a marker for a producer id, with at least the given epoch.
 
     A method that returns False needs more facts first: the end of `search`, or a run of `find_tombstones`.
     """
@@ -34,16 +36,19 @@ class LostMarkers:
         return None if self.search is None or self.search.is_done else self.search
 
     def log_grows(self) -> None:
-        self.search = self._with_tombstones = None  # they hold for one log end
+        """Forget the findings, which hold for one log end."""
+        self.search = None
+        self._with_tombstones = None
 
     async def find_tombstones(self) -> None:
-        """Raises ApiError."""
-        self.needs_tombstones, end = False, self._log.log_end_offset
+        """Read the log for the open transactions that have a tombstone. Raises ApiError."""
+        self.needs_tombstones = False
+        end = self._log.log_end_offset
         try:
             found = await producers_with_tombstones(self._log)
         except (CorruptionError, StorageError) as error:
             raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, f"its log here cannot be read: {error}") from error
-        if self._log.log_end_offset == end:  # another fetcher may have taken over
+        if self._log.log_end_offset == end:  # Another fetcher may have taken over.
             self._with_tombstones = found
 
     def abort_in_deleted(self, gap_size: int) -> bool:
@@ -52,9 +57,9 @@ class LostMarkers:
         Their records are about to fall below the log start. A transaction that goes on at the source begins here again
         with its next batch.
         """
-        return self._abort(
-            self._log.producers.open_producers() if self.search is None else self.search.unseen, gap_size
-        )
+        if self.search is None:
+            return self._abort(self._log.producers.open_producers(), gap_size)
+        return self._abort(self.search.unseen, gap_size)
 
     def search_survivors(self, source_start: int, gap_size: int) -> None:
         """Look for transactions that go on at the source, until the others fit into the deleted offsets."""
@@ -100,6 +105,7 @@ class LostMarkers:
         return True
 
     def _abort(self, producer_ids: Collection[int], gap_size: int) -> bool:
+        """Each marker takes one offset of the gap. False if they do not all fit."""
         if len(producer_ids) > gap_size:
             return False
         self.search = None

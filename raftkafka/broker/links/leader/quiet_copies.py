@@ -11,8 +11,7 @@ import logging
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.background import Tasks
@@ -35,21 +34,35 @@ RETRIES: Final = Backoff(first_s=2 * INTERVAL_S, max_s=30.0)
 PROOFS: Final = 2
 """A gap is filled after this many examinations in a row, at least INTERVAL_S apart."""
 EXAMINATIONS_MAX: Final = 16
-"""At once. Each may have a connection of its own."""
+"""The examinations that run at once. Each may have a connection of its own."""
 PROOF_MS: Final = 10_000
 """The examinations take no longer as a rule. A copy does not count as behind for that time."""
 
-_Position = tuple[int, int, int]
+
+class _Position(NamedTuple):
+    """The offsets that a copy lacks, and the leader that should deliver them. A proof holds for one position."""
+
+    next_offset: int
+    source_end: int
+    source_epoch: int
 
 
-@dataclass(slots=True)
-class _Standstill:
+@dataclass(slots=True, kw_only=True)
+class _PossibleGap:
+    """A copy has been at `position` since `since_ms`, perhaps because the source has no batch there."""
+
     position: _Position
     since_ms: int
     due_at: float
-    failures: int = 0
+    """The loop's time of the next examination."""
     proofs: int = 0
+    """The examinations in a row that have found a gap."""
+    failures: int = 0
+    """The examinations in a row that have not."""
     problem: str | None = None
+
+    def set_problem(self, problem: str) -> None:
+        self.problem = problem
 
 
 def _position(copy: Copy) -> _Position | None:
@@ -57,11 +70,13 @@ def _position(copy: Copy) -> _Position | None:
     if copy.next_offset >= copy.source_end or copy.partition.log.log_end_offset > copy.source_end:
         return None
     is_active = copy.is_fetching and copy.is_ready and not copy.is_over and copy.divergence is None
-    return (copy.next_offset, copy.source_end, copy.source_epoch) if is_active and not copy.markers.search else None
+    if not is_active or copy.markers.search is not None:
+        return None
+    return _Position(next_offset=copy.next_offset, source_end=copy.source_end, source_epoch=copy.source_epoch)
 
 
 class QuietCopies:
-    """It runs from its creation until `stop`."""
+    """Two background jobs over the `copies` of one link: one looks, and one examines. They run until `stop`."""
 
     def __init__(
         self, remote: Remote, copies: Mapping[TopicPartitionTuple, Copy], now_ms: Callable[[], TimestampMs]
@@ -69,7 +84,7 @@ class QuietCopies:
         self._remote = remote
         self._copies = copies
         self._now_ms = now_ms
-        self._standing: dict[Copy, _Standstill] = {}
+        self._gaps: dict[Copy, _PossibleGap] = {}
         self._now = asyncio.get_running_loop().time
         self._tasks = Tasks()
         self._tasks.start(TaskKind.LINK_COPIER, self._look_forever, of=remote.link.name)
@@ -80,96 +95,114 @@ class QuietCopies:
 
     def problem(self, copy: Copy) -> str | None:
         """Why a gap at the source's end is not filled."""
-        known = self._standing.get(copy)
-        return known.problem if known is not None and known.position == _position(copy) else None
+        gap = self._gaps.get(copy)
+        if gap is None or gap.position != _position(copy):
+            return None
+        return gap.problem
 
     async def _look_forever(self) -> None:
-        while True:
-            await runner.pause(INTERVAL_S)
-            if idle := await in_slices(self._look):
-                with suppress(ApiError):  # the fetchers report a source that is away
-                    await self._confirm(idle)
-
-    def _look(self) -> dict[TopicPartitionTuple, Copy]:
-        """Note the copies that stand still, and return the idle ones that need the source's end."""
-        standing, idle, now_ms = {}, {}, self._now_ms()
-        for copy in sliced(list(self._copies.values())):
-            copy.completeness.review(now_ms)
-            if (position := _position(copy)) is not None:
-                known = self._standing.get(copy)
-                if known is None or known.position != position:
-                    known = _Standstill(position, now_ms, self._now() + INTERVAL_S)
-                standing[copy] = known
-            elif copy.is_verified and copy.next_offset >= copy.source_end and copy.completeness.is_stale(now_ms):
-                idle[copy.place] = copy
-        self._standing = standing
-        return idle
-
-    async def _confirm(self, idle: Mapping[TopicPartitionTuple, Copy]) -> None:
-        asked_ms = self._now_ms()
-        cluster = await self._remote.metadata(list(dict.fromkeys([name for name, _ in idle])))
-        ends = await self._remote.source.offsets(cluster, idle, LATEST)
-
-        def note() -> None:
-            for place, copy in sliced(idle.items()):
-                if not isinstance(end := ends[place], ApiError) and copy.is_verified and not copy.is_over:
-                    copy.completeness.note(copy.source_start, end, asked_ms)
-
-        await in_slices(note)
+        await runner.pause(INTERVAL_S)  # The fetchers come first.
+        await runner.repeat(self._look, every_s=INTERVAL_S)
 
     async def _examine_forever(self) -> None:
-        while True:
-            await runner.pause(INTERVAL_S)
-            due = await in_slices(self._due)
-            await asyncio.gather(*[self._examine_all(due) for _ in due[:EXAMINATIONS_MAX]])
+        await runner.pause(INTERVAL_S)
+        await runner.repeat(self._examine_due_gaps, every_s=INTERVAL_S)
 
-    def _due(self) -> list[tuple[Copy, _Standstill]]:
+    # Looking
+
+    async def _look(self) -> None:
+        idle = await in_slices(self._sort_copies)
+        if idle:
+            with suppress(ApiError):  # The fetchers report a source that is away.
+                await self._confirm_completeness(idle)
+
+    def _sort_copies(self) -> dict[TopicPartitionTuple, Copy]:
+        """Note the copies that stand still, and return the idle ones that need the source's end."""
+        gaps = {}
+        idle = {}
+        now_ms = self._now_ms()
+        for copy in sliced(list(self._copies.values())):
+            copy.completeness.review(now_ms)
+            position = _position(copy)
+            if position is not None:
+                gap = self._gaps.get(copy)
+                if gap is None or gap.position != position:
+                    gap = _PossibleGap(position=position, since_ms=now_ms, due_at=self._now() + INTERVAL_S)
+                gaps[copy] = gap
+            elif copy.is_verified and copy.next_offset >= copy.source_end and copy.completeness.is_stale(now_ms):
+                idle[copy.source_partition] = copy
+        self._gaps = gaps
+        return idle
+
+    async def _confirm_completeness(self, idle: Mapping[TopicPartitionTuple, Copy]) -> None:
+        asked_ms = self._now_ms()
+        cluster = await self._remote.metadata(list(dict.fromkeys([topic for topic, _ in idle])))
+        ends = await self._remote.source.offsets(cluster, idle, LATEST)
+
+        def note_ends() -> None:
+            for name, copy in sliced(idle.items()):
+                end = ends[name]
+                if not isinstance(end, ApiError) and copy.is_verified and not copy.is_over:
+                    copy.completeness.note(copy.source_start, end, asked_ms)
+
+        await in_slices(note_ends)
+
+    # Examining
+
+    async def _examine_due_gaps(self) -> None:
+        due = await in_slices(self._due_gaps)
+
+        async def examine_next_ones() -> None:
+            while due:
+                await self._examine(*due.pop())
+                runner.progressed()
+
+        await asyncio.gather(*[examine_next_ones() for _ in range(min(len(due), EXAMINATIONS_MAX))])
+
+    def _due_gaps(self) -> list[tuple[Copy, _PossibleGap]]:
         now = self._now()
-        return [each for each in sliced(self._standing.items()) if each[1].due_at <= now]
+        return [(copy, gap) for copy, gap in sliced(self._gaps.items()) if gap.due_at <= now]
 
-    async def _examine_all(self, due: list[tuple[Copy, _Standstill]]) -> None:
-        while due:
-            copy, standstill = due.pop()
-            proofs, standstill.proofs = standstill.proofs, 0
-            with background.contained(TaskKind.LINK_COPY, of=copy.partition, on_failure=partial(_tell, standstill)):
-                if _position(copy) == standstill.position and await self._is_gap(copy, standstill):
-                    standstill.proofs = proofs + 1
-                if standstill.proofs >= PROOFS:
-                    await self._skip(copy, standstill)
-            standstill.due_at = self._now()
-            if standstill.proofs:
-                standstill.failures = 0
-            else:
-                standstill.failures += 1
-                standstill.due_at += RETRIES.delay_s(standstill.failures)
-            runner.progressed()
+    async def _examine(self, copy: Copy, gap: _PossibleGap) -> None:
+        """Examine the gap once, fill it if that completes the proof, and set the time of the next examination."""
+        earlier_proofs = gap.proofs
+        gap.proofs = 0  # Anything but a further proof, even an exception, ends the series.
+        with background.contained(TaskKind.LINK_COPY, of=copy.partition, on_failure=gap.set_problem):
+            if _position(copy) == gap.position and await self._is_proved(copy, gap):
+                gap.proofs = earlier_proofs + 1
+            if gap.proofs >= PROOFS:
+                await self._fill(copy, gap)
 
-    async def _is_gap(self, copy: Copy, standstill: _Standstill) -> bool:
-        position = standstill.position
+        if gap.proofs:
+            gap.failures = 0
+            gap.due_at = self._now()
+        else:
+            gap.failures += 1
+            gap.due_at = self._now() + RETRIES.delay_s(gap.failures)
+
+    async def _is_proved(self, copy: Copy, gap: _PossibleGap) -> bool:
+        position = gap.position
         try:
-            cluster = await self._remote.metadata([copy.place[0]])
-            is_gap = _position(copy) == position and await EndGap(self._remote.source, cluster, copy).is_empty()
+            cluster = await self._remote.metadata([copy.topic])
+            is_empty = _position(copy) == position and await EndGap(self._remote.source, cluster, copy).is_empty()
         except NoProofError as error:
-            standstill.problem = (
-                f"the source returns no records from offset {position[0]} to its end at {position[1]}. The link does not "
-                f"skip them, because {error}. If a consumer gets none either, write a record to that partition"
+            gap.problem = (
+                f"the source returns no records from offset {position.next_offset} to its end at {position.source_end}. "
+                f"The link does not skip them, because {error}. If a consumer gets none either, write a record to that "
+                "partition"
             )
+            return False
         except ApiError as error:
             _log.debug("link %s: %s: its end cannot be examined: %s", self._remote.link.name, copy.partition, error)
-        else:
-            standstill.problem = None
-            return is_gap
-        return False
+            return False
+        gap.problem = None
+        return is_empty
 
-    async def _skip(self, copy: Copy, standstill: _Standstill) -> None:
+    async def _fill(self, copy: Copy, gap: _PossibleGap) -> None:
         try:
             if copy.partition.log.producers.open_producers():
                 await copy.find_tombstones()
-            if _position(copy) == standstill.position:
-                copy.skip_to_end(max(standstill.since_ms, self._now_ms() - PROOF_MS))
+            if _position(copy) == gap.position:
+                copy.skip_to_end(max(gap.since_ms, self._now_ms() - PROOF_MS))
         except ApiError as error:
-            standstill.problem = error.message
-
-
-def _tell(standstill: _Standstill, problem: str) -> None:
-    standstill.problem = problem
+            gap.problem = error.message

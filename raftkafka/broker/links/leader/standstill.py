@@ -27,15 +27,19 @@ class Standstill:
 
     def __init__(self) -> None:
         self._offsets = (-1, -1)
-        self._since = self.advanced_at = 0.0
+        """The log end and the high watermark at the last look."""
+        self._since = 0.0
+        self.advanced_at = 0.0
 
     def look(self, copy: Copy, now: float) -> float:
         """The seconds for which the copy has stood still."""
         offsets = copy.partition.log.log_end_offset, copy.partition.high_watermark
         if offsets != self._offsets:
+            self._offsets = offsets
             self.advanced_at = now
-        if offsets != self._offsets or (copy.is_ready and not is_behind(copy)):
-            self._offsets, self._since = offsets, now
+            self._since = now
+        elif copy.is_ready and not is_behind(copy):
+            self._since = now  # It has nothing to do.
         return now - self._since
 
 
@@ -49,12 +53,16 @@ def reason(copy: Copy, pace: Pace, *, by_throttle: bool, by_quota: bool) -> str 
     if not partition.leader.can_commit:
         return FEW_REPLICAS
     if not copy.is_ready and partition.high_watermark < partition.log.log_end_offset:
-        state = partition.appender
-        return SLOW_DISK if state.counts_flushed and state.flushed_offset < state.replicated_offset else SLOW_REPLICAS
+        appender = partition.appender
+        if appender.counts_flushed and appender.flushed_offset < appender.replicated_offset:
+            return SLOW_DISK
+        return SLOW_REPLICAS
     if pace.why is not None:
         return pace.why
     if by_throttle:
         return THROTTLED
     if by_quota:
         return OVER_QUOTA
-    return QUEUED if pace.is_straggler and copy.problem is None else None
+    if pace.is_straggler and copy.problem is None:
+        return QUEUED
+    return None
