@@ -1,1 +1,4 @@
-"""The controller's half of a link: its metadata, its status, its survey and its promotion. Layer 3."""
+"""The controller's half of links: follows everything but the records, and promotes. Layer 3.
+
+`service` serves the requests and keeps a `link_controller` for each link, which repeats each `duty`.
+"""

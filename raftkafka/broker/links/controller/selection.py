@@ -68,7 +68,8 @@ def _matcher(included: tuple[str, ...], excluded: tuple[str, ...]) -> Callable[[
     if sum(map(len, included + excluded)) > PATTERN_CHARS_MAX:
         text = f"the patterns have more than {PATTERN_CHARS_MAX} characters"
         raise ApiError(ErrorCode.INVALID_REGULAR_EXPRESSION, text)
-    wanted, unwanted = [[compile_plain_regex(_joined(each)) for each in side] for side in (included, excluded)]
+    wanted = [compile_plain_regex(_joined(each)) for each in included]
+    unwanted = [compile_plain_regex(_joined(each)) for each in excluded]
 
     def matches(name: str) -> bool:
         encoded = name.encode()
@@ -78,6 +79,7 @@ def _matcher(included: tuple[str, ...], excluded: tuple[str, ...]) -> Callable[[
 
 
 def _joined(pattern: str) -> str:
+    """Turn the commas of a list into alternatives. An escaped comma, or one within braces or brackets, stays."""
     return _SEPARATOR.sub(lambda found: found[1] or "|", pattern)
 
 

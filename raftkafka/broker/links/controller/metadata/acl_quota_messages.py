@@ -1,4 +1,7 @@
-"""Says in sentences how the ACLs and quotas here differ from those of a source. Layer 3, pure."""
+"""Says in sentences how the ACLs and quotas here differ from those of a source. Layer 3, pure.
+
+In each function, `noun` is "ACL" or "quota". The source chooses the names in the sentences, so their length is bounded.
+"""
 
 from __future__ import annotations
 
@@ -15,49 +18,64 @@ RIGHTS_SHOWN: Final = 50
 REASONS_SHOWN: Final = 5
 
 
-def problems(noun: str, told: Differences[Any]) -> list[str]:
-    """`noun` is ACL or quota. May pause."""
+def problems(noun: str, differences: Differences[Any]) -> list[str]:
+    """What the source has, but the link does not set here. May pause."""
     by_reason: dict[str, list[Right]] = {}
-    for right, reason in sliced(told.refused):
-        by_reason.setdefault(reason, []).append(right)
-    found = [
-        f"{noun}s are left out ({why[:300]}): {_listed(each)}" for why, each in [*by_reason.items()][:REASONS_SHOWN]
-    ]
-    if others := sum(map(len, [*by_reason.values()][REASONS_SHOWN:])):
+    for entry, reason in sliced(differences.refused):
+        by_reason.setdefault(reason, []).append(entry)
+    refused = list(by_reason.items())
+    found = [f"{noun}s are left out ({reason[:300]}): {_listed(each)}" for reason, each in refused[:REASONS_SHOWN]]
+    others = sum([len(entries) for _, entries in refused[REASONS_SHOWN:]])
+    if others:
         found.append(f"{others} more {noun}s are left out")
-    if told.withheld:
+    if differences.withheld:
         what = "removed" if noun == "ACL" else "changed or removed"
         text = f"the source still has {noun}s that were {what} here; do the same there, or set them again here"
-        found.append(f"{text}: {_listed(told.withheld)}")
+        found.append(f"{text}: {_listed(differences.withheld)}")
     return found
 
 
-def extras(noun: str, told: Differences[Any]) -> list[str]:
-    return [f"{noun}s that the source lacks stay in force here: {_listed(told.extra)}"] if told.extra else []
+def extras(noun: str, differences: Differences[Any]) -> list[str]:
+    """What only this cluster has."""
+    if not differences.extra:
+        return []
+    return [f"{noun}s that the source lacks stay in force here: {_listed(differences.extra)}"]
 
 
-def removals(noun: str, told: Differences[Any]) -> list[str]:
-    text = f"{noun}s that the source has dropped are removed here"
-    return [f"{text}: {_listed(told.removed)}"] if told.removed else []
+def removals(noun: str, differences: Differences[Any]) -> list[str]:
+    """What the link removes here."""
+    if not differences.removed:
+        return []
+    return [f"{noun}s that the source has dropped are removed here: {_listed(differences.removed)}"]
 
 
-def _listed(rights: Sequence[Right]) -> str:
-    more = f"; and {len(rights) - RIGHTS_SHOWN} more" if len(rights) > RIGHTS_SHOWN else ""
-    return "; ".join(map(_worded, rights[:RIGHTS_SHOWN])) + more
+def _listed(entries: Sequence[Right]) -> str:
+    # An entry may contain "and", so the count is set off by a semicolon.
+    shown = "; ".join([_described(each) for each in entries[:RIGHTS_SHOWN]])
+    if len(entries) > RIGHTS_SHOWN:
+        return f"{shown}; and {len(entries) - RIGHTS_SHOWN} more"
+    return shown
 
 
-def _worded(right: Right) -> str:
-    if not isinstance(right, AclBinding):
-        return " and ".join(
-            [f"{each.entity_type[:20]} {(each.entity_name or '<default>')[:100]!r}" for each in right[:2]]
-        )
-    prefix = " prefix" if right.pattern_type == PatternType.PREFIXED else ""
-    host = "" if right.host == "*" else f" from {right.host[:50]!r}"
+def _described(entry: Right) -> str:
+    if isinstance(entry, AclBinding):
+        return _described_acl(entry)
+    parts = [f"{each.entity_type[:20]} {(each.entity_name or '<default>')[:100]!r}" for each in entry[:2]]
+    return " and ".join(parts)
+
+
+def _described_acl(acl: AclBinding) -> str:
+    permission = _name(AclPermission, acl.permission_type)
+    operation = _name(AclOperation, acl.operation)
+    resource_type = _name(AclResourceType, acl.resource_type)
+    prefix = " prefix" if acl.pattern_type == PatternType.PREFIXED else ""
+    host = "" if acl.host == "*" else f" from {acl.host[:50]!r}"
     return (
-        f"{_name(AclPermission, right.permission_type)} {right.principal[:100]!r} {_name(AclOperation, right.operation)} on "
-        f"{_name(AclResourceType, right.resource_type)}{prefix} {right.resource_name[:100]!r}{host}"
+        f"{permission} {acl.principal[:100]!r} {operation} on {resource_type}{prefix} {acl.resource_name[:100]!r}{host}"
     )
 
 
 def _name(kind: type[IntEnum], number: int) -> str:
-    return kind(number).name.lower().replace("_", "-") if number in tuple(kind) else str(number)
+    if number not in tuple(kind):
+        return str(number)  # A newer source may know more values.
+    return kind(number).name.lower().replace("_", "-")

@@ -50,7 +50,8 @@ def mirrored_configs(theirs: Mapping[str, SourceConfig], ours: LogSettings) -> t
     for name, (given, is_own) in sorted({**theirs, **_timestamp_limits(theirs)}.items()):
         value = _normalized(name, given)
         if follows(name) and (is_own or _is_needed(name, value, theirs, ours)):
-            if (wrong := why_invalid(name, value) or why_not_together({**configs, name: value})) is None:
+            wrong = why_invalid(name, value) or why_not_together({**configs, name: value})
+            if wrong is None:
                 configs[name] = value
             else:
                 refusals.append(wrong)
@@ -103,4 +104,6 @@ def _normalized(name: str, value: str) -> str:
     """Kafka takes spellings that we refuse: a repeated policy, and any negative retention for "no limit"."""
     if name == "cleanup.policy":
         return ",".join(dict.fromkeys(value.replace(" ", "").split(",")))
-    return "-1" if name in ("retention.bytes", "retention.ms") and re.fullmatch("-0*[1-9][0-9]*", value) else value
+    if name in ("retention.bytes", "retention.ms") and re.fullmatch("-0*[1-9][0-9]*", value):
+        return "-1"
+    return value

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from raftkafka.broker.controller.context import ControllerContext
-from raftkafka.broker.links.controller.status.progress import Key, Progress
+from raftkafka.broker.links.controller.status.progress import Led, Progress
 from raftkafka.broker.links.remote import Remote
 from raftkafka.metadata.image import Topic
 from raftkafka.model.api.offsets import EARLIEST
@@ -15,6 +15,10 @@ from raftkafka.model.topics import SCHEMAS_TOPIC
 from raftkafka.ports.source import SourceCluster, SourceTopic, TopicPartitionTuple
 from raftkafka.record.copying import is_same_batch
 from raftkafka.record.header import BatchHeader, read_header
+
+_Refusals = dict[str, ApiError]
+_Batches = dict[TopicPartitionTuple, BatchHeader]
+_Ends = dict[TopicPartitionTuple, int]
 
 
 class Conflicts:
@@ -36,55 +40,77 @@ class Conflicts:
         self, cluster: SourceCluster, new: Sequence[SourceTopic], *, continues_logs: bool
     ) -> dict[str, ApiError]:
         """Why topics that exist here cannot become the mirrors of `new`."""
-        image = self._context.store.image
-        refusals: dict[str, ApiError] = {}
-        existing = []
-        for theirs in new:
-            if (ours := image.topic_by_name(theirs.name)) is None:
-                continue
-            if ours.mirror is not None and ours.is_mirrored:
-                refusals[ours.name] = _exists(ours, f"and link {ours.mirror.link!r} mirrors it")
-            elif len(ours.partitions) > len(theirs.leaders):
-                refusals[ours.name] = _exists(ours, "with more partitions")
-            else:
-                existing.append(ours)
+        refusals: _Refusals = {}
+        existing = self._candidates(new, refusals)
         led = await self._progress.ask_leaders(existing, is_final=continues_logs) if existing else {}
-        by_name = {each.name: each for each in existing}
-        lasts: dict[TopicPartitionTuple, BatchHeader] = {}
-        emptied: dict[TopicPartitionTuple, int] = {}
-        for ours in existing:
-            for state in ours.partitions:
-                key: Key = ours.topic_id, state.index
-                if (row := led.get(key)) is None:
-                    text = f"topic {ours.name!r} exists here, and its partition {state.index} has no leader"
-                    refusals.setdefault(ours.name, ApiError(ErrorCode.LEADER_NOT_AVAILABLE, text))
-                elif row.final is not None and row.final.last_batch:
-                    lasts[ours.name, state.index] = read_header(row.final.last_batch)
-                elif continues_logs and 0 < row.log_start_offset == row.high_watermark:
-                    emptied[ours.name, state.index] = row.high_watermark
-                elif row.high_watermark > 0:
-                    refusals[ours.name] = _exists(ours, "with other data")
-        for place, start in (await self._remote.source.offsets(cluster, emptied, EARLIEST)).items():
-            if isinstance(start, ApiError):
-                refusals.setdefault(place[0], start)
-            elif start < emptied[place]:
-                refusals[place[0]] = _exists(by_name[place[0]], "and starts above the source's first record")
-        wanted = {place: (each.last_offset, each.batch_size) for place, each in lasts.items()}
-        for place, first in (await self._remote.source.first_batches(cluster, wanted)).items():
-            if isinstance(first, ApiError) and first.code is not ErrorCode.OFFSET_OUT_OF_RANGE:
-                refusals.setdefault(place[0], first)
-            elif not isinstance(first, tuple) or not is_same_batch(
-                lasts[place], read_header(first.header), compacts=False
-            ):
-                refusals[place[0]] = _exists(by_name[place[0]], "with other data")
+        last_batches, emptied = _ends_here(existing, led, refusals, continues_logs=continues_logs)
+        await self._compare_starts(cluster, emptied, refusals)
+        await self._compare_last_batches(cluster, last_batches, refusals)
         self._checked = {each.name: each.topic_id for each in existing}
-        self.with_records = {name for name, _ in lasts}
+        self.with_records = {name for name, _ in last_batches}
         return refusals
 
+    def _candidates(self, new: Sequence[SourceTopic], refusals: _Refusals) -> list[Topic]:
+        """The topics here that have these names, unless their metadata already rules them out."""
+        image = self._context.store.image
+        existing = []
+        for theirs in new:
+            ours = image.topic_by_name(theirs.name)
+            if ours is None:
+                continue
+            if ours.mirror is not None and ours.is_mirrored:
+                refusals[ours.name] = _exists(ours.name, f"and link {ours.mirror.link!r} mirrors it")
+            elif len(ours.partitions) > len(theirs.leaders):
+                refusals[ours.name] = _exists(ours.name, "with more partitions")
+            else:
+                existing.append(ours)
+        return existing
 
-def _exists(topic: Topic, how: str) -> ApiError:
-    text = f"topic {topic.name!r} exists here {how}; delete it here, or exclude it from the link"
-    if topic.name == SCHEMAS_TOPIC:
+    async def _compare_starts(self, cluster: SourceCluster, emptied: _Ends, refusals: _Refusals) -> None:
+        """An emptied log continues the source's only if the source has no record below its end."""
+        starts = await self._remote.source.offsets(cluster, emptied, EARLIEST)
+        for (topic, index), start in starts.items():
+            if isinstance(start, ApiError):
+                refusals.setdefault(topic, start)
+            elif start < emptied[topic, index]:
+                refusals[topic] = _exists(topic, "and starts above the source's first record")
+
+    async def _compare_last_batches(self, cluster: SourceCluster, last_batches: _Batches, refusals: _Refusals) -> None:
+        """A log with records continues the source's only if the source has its last batch."""
+        wanted = {name: (each.last_offset, each.batch_size) for name, each in last_batches.items()}
+        found = await self._remote.source.first_batches(cluster, wanted)
+        for (topic, index), theirs in found.items():
+            ours = last_batches[topic, index]
+            if isinstance(theirs, ApiError) and theirs.code is not ErrorCode.OFFSET_OUT_OF_RANGE:
+                refusals.setdefault(topic, theirs)
+            elif not isinstance(theirs, tuple) or not is_same_batch(ours, read_header(theirs.header), compacts=False):
+                refusals[topic] = _exists(topic, "with other data")
+
+
+def _ends_here(
+    topics: Sequence[Topic], led: Led, refusals: _Refusals, *, continues_logs: bool
+) -> tuple[_Batches, _Ends]:
+    """The last batches of the logs with records, and the ends of those that retention has emptied."""
+    last_batches: _Batches = {}
+    emptied: _Ends = {}
+    for ours in topics:
+        for state in ours.partitions:
+            report = led.get((ours.topic_id, state.index))
+            if report is None:
+                text = f"topic {ours.name!r} exists here, and its partition {state.index} has no leader"
+                refusals.setdefault(ours.name, ApiError(ErrorCode.LEADER_NOT_AVAILABLE, text))
+            elif report.final is not None and report.final.last_batch:
+                last_batches[ours.name, state.index] = read_header(report.final.last_batch)
+            elif continues_logs and 0 < report.log_start_offset == report.high_watermark:
+                emptied[ours.name, state.index] = report.high_watermark
+            elif report.high_watermark > 0:
+                refusals[ours.name] = _exists(ours.name, "with other data")
+    return last_batches, emptied
+
+
+def _exists(topic: str, how: str) -> ApiError:
+    text = f"topic {topic!r} exists here {how}; delete it here, or exclude it from the link"
+    if topic == SCHEMAS_TOPIC:
         text += (
             f". Two registries cannot be merged: --exclude-topics {SCHEMAS_TOPIC} keeps the schemas here, but not the "
             "source's ids. To delete the topic with its schemas, first remove schema.registry.listener from all nodes"

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Mapping
+from math import ceil
 from typing import Final, NamedTuple
 
 from raftkafka.broker.jobs import runner
@@ -27,6 +28,8 @@ from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.ports.source import GroupOffsets, SourceCluster, SourceGroup
 
 LOOKUPS_AT_ONCE: Final = 32
+LOOKUPS_IN_A_ROW: Final = 4
+"""Only more groups than this are looked up side by side."""
 
 _Groups = dict[str, SourceGroup]
 _Read = dict[str, GroupOffsets | ApiError]
@@ -34,23 +37,26 @@ _Outcomes = dict[str, ApiError | None]
 
 
 class Reading(NamedTuple):
-    """The groups and offsets that were read from a source. `gaps` say why the list of groups may be incomplete.
-    `verdict` judges these and the `refusals`.
-    """
+    """The groups and offsets that were read from a source."""
 
     groups: dict[str, SourceGroup]
     offsets: dict[str, GroupOffsets]
     refusals: dict[str, ApiError]
+    """Why the offsets of some groups are missing."""
     gaps: list[ApiError]
+    """Why the list of groups may be incomplete."""
     verdict: Verdict = Verdict()
+    """What the refusals and the gaps mean."""
 
 
 class GroupReader:
-    """`known` are the groups with offsets, and `hidden` those of them that the link's user may no longer describe."""
+    """Reads the groups of one link's source, and remembers them from one reading to the next."""
 
     def __init__(self, remote: Remote, selection: Selection) -> None:
         self.known: _Groups = {}
+        """The groups that have had offsets."""
         self.hidden: dict[str, None] = {}
+        """The groups that have had offsets, and that the link's user may no longer describe."""
         self.judges = {
             "ListGroups": FailureJudge(_list_is_incomplete),
             "FindCoordinator": FailureJudge(offsets_stay),
@@ -62,27 +68,32 @@ class GroupReader:
         self._now = asyncio.get_running_loop().time
 
     async def read(self, cluster: SourceCluster, stable_in: Collection[str]) -> Reading:
+        """List the groups, locate those that no list places, and read the offsets. `stable_in` is as in `Groups.read`."""
         began = self._now()
         groups, doubtful, listings = await self._list(cluster)
         gaps = [each for each in listings.values() if each is not None]
         # While a group moves, two coordinators or none may list it.
         unlisted = {name: each._replace(has_members=False) for name, each in self.known.items() if name not in groups}
+        # Without a list, only the patterns that are plain names can be tried.
         names = self._selection.named_groups if any(map(may_be_lacking, gaps)) else []
         guessed = {name: SourceGroup(-1) for name in names if name not in groups and name not in unlisted}
         lookups = await self._locate(doubtful | unlisted | guessed, groups)
+
         found = await self._remote.source.committed(groups, stable_in=stable_in)
         # Only a list tells the kind of a group. OffsetFetch does not find a share group.
         shares = {name: groups[name]._replace(kind="share") for name in guessed if _is_absent(found.get(name))}
         groups |= shares
         found |= await self._remote.source.committed(shares, stable_in=stable_in)
-        if lost := {name: each for name, each in unlisted.items() if (why := lookups[name]) and may_be_lacking(why)}:
+        lost = {name: each for name, each in unlisted.items() if _may_lack_lookups(lookups[name])}
+        if lost:
             found |= await self._ask_everywhere(cluster, lost, groups, stable_in)
         unlocated = {name: each for name, each in lookups.items() if each is None or name not in found}
         twice = ApiError(ErrorCode.NOT_COORDINATOR, "several brokers of the source list it")
-        unlocated |= {name: twice for name in doubtful if (why := lookups[name]) and may_be_lacking(why)}
+        unlocated |= {name: twice for name in doubtful if _may_lack_lookups(lookups[name])}
 
         def conclude() -> Reading:
-            reading = Reading(groups, {}, {name: each for name, each in unlocated.items() if each is not None}, gaps)
+            refusals = {name: each for name, each in unlocated.items() if each is not None}
+            reading = Reading(groups=groups, offsets={}, refusals=refusals, gaps=gaps)
             by_request: dict[str, dict[str, object]] = {each: {} for each in self.judges}
             by_request["ListGroups"].update(listings)
             by_request["FindCoordinator"].update(unlocated)
@@ -144,10 +155,11 @@ class GroupReader:
                     except ApiError as error:
                         outcomes[name] = error
                         if error.code in (ErrorCode.NETWORK_EXCEPTION, ErrorCode.UNSUPPORTED_VERSION):
-                            silence = error  # no broker answers, so the other groups would only wait as long
+                            silence = error  # No broker answers, so the other groups would only wait as long.
                 groups.pop(name, None)
 
-        await asyncio.gather(*[look_up() for _ in range(min(LOOKUPS_AT_ONCE, (len(wanted) + 3) // 4))])
+        at_once = min(LOOKUPS_AT_ONCE, ceil(len(wanted) / LOOKUPS_IN_A_ROW))
+        await asyncio.gather(*[look_up() for _ in range(at_once)])
         return outcomes
 
     async def _ask_everywhere(
@@ -163,6 +175,7 @@ class GroupReader:
         return found
 
     def _note(self, reading: Reading, name: str, offsets: GroupOffsets | ApiError, *, is_listed: bool) -> None:
+        """Enter the answer about one group into `reading`, and remember whether the group has offsets."""
         if isinstance(offsets, ApiError) and not _is_absent(offsets):
             reading.refusals[name] = offsets
             return
@@ -172,13 +185,19 @@ class GroupReader:
             if not is_listed:
                 del reading.groups[name]
         else:
-            self.known[name], reading.offsets[name] = reading.groups[name], offsets
+            self.known[name] = reading.groups[name]
+            reading.offsets[name] = offsets
 
 
 def has_all_coordinators(cluster: SourceCluster) -> bool:
     """No broker lists a group whose coordinator is away. This shows only in metadata that has the offsets topic."""
     topic = cluster.topics.get(OFFSETS_TOPIC)
     return topic is None or all(each.node_id in cluster.brokers for each in topic.leaders)
+
+
+def _may_lack_lookups(outcome: ApiError | None) -> bool:
+    """Whether the source may not offer FindCoordinator."""
+    return outcome is not None and may_be_lacking(outcome)
 
 
 def _is_absent(answer: GroupOffsets | ApiError | None) -> bool:

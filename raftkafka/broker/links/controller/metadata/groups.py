@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import partial
-from typing import Final
+from math import inf
+from typing import Final, NamedTuple
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.metadata import offset_sending
@@ -46,14 +47,21 @@ RESEND_S: Final = 30.0
 _Configs = Mapping[str, Mapping[str, SourceConfig] | ApiError]
 
 
+class _Stored(NamedTuple):
+    """The offsets that a group's coordinator here has confirmed, and the loop's time of that."""
+
+    group: CopiedGroup
+    at: float
+
+
 class Groups:
-    """`moved_at` has, by topic, the loop's time at which a change of its offsets was last seen. `of_configs` judges the
-    last round of `follow_configs`.
-    """
+    """The selected groups of one link's source, and what this cluster has of them."""
 
     def __init__(self, context: ControllerContext, remote: Remote, selection: Selection, progress: Progress) -> None:
         self.moved_at: dict[str, float] = {}
+        """By topic, the loop's time at which a change of its offsets was last seen."""
         self.of_configs = Verdict()
+        """What a promotion needs to know about the last round of `follow_configs`."""
         self._context = context
         self._remote = remote
         self._progress = progress
@@ -62,12 +70,13 @@ class Groups:
         self._configuring = FailureJudge(_configs_stay)
         self._notes: list[str] = []
         self._offsets: dict[str, GroupOffsets] = {}
-        self._sent: dict[str, tuple[CopiedGroup, float]] = {}
+        """As the source has last told them."""
+        self._stored: dict[str, _Stored] = {}
         self._now = asyncio.get_running_loop().time
 
     def __len__(self) -> int:
         """The groups that have offsets here through this link."""
-        return len(self._sent)
+        return len(self._stored)
 
     @property
     def notes(self) -> list[str]:
@@ -81,8 +90,10 @@ class Groups:
     def succeed(self, before: Groups) -> None:
         """Remember which requests the source has served under the link's earlier settings."""
         self._configuring.has_worked = before._configuring.has_worked
-        for request, judges in self._reader.judges.items():
-            judges.has_worked = before._reader.judges[request].has_worked
+        for request, judge in self._reader.judges.items():
+            judge.has_worked = before._reader.judges[request].has_worked
+
+    # Offsets
 
     async def follow(self, topics: Sequence[Topic], *, sees_offsets_topic: bool = False) -> list[str]:
         """Copy the offsets in `topics`, and return the problems. Raises ApiError."""
@@ -90,75 +101,88 @@ class Groups:
             self._notes = []
             return []
         # Kafka before 2.8 creates this topic if it is asked for by name.
-        reading = await self.read(await self._remote.metadata([OFFSETS_TOPIC] if sees_offsets_topic else []))
+        cluster = await self._remote.metadata([OFFSETS_TOPIC] if sees_offsets_topic else [])
+        reading = await self.read(cluster)
         began = self._now()
-        outcomes = await self.copy(reading, topics, await self._progress.ask_leaders(topics)) if reading.offsets else {}
+        outcomes: Outcomes = {}
+        if reading.offsets:
+            outcomes = await self.copy(reading, topics, await self._progress.ask_leaders(topics))
+        return await in_slices(self._judge_round, reading, outcomes, began)
 
-        def judge() -> list[str]:
-            left = {
-                name: e.message for name, e in sliced(outcomes.items()) if e and e.code is ErrorCode.NON_EMPTY_GROUP
-            }
-            failed = {name: each for name, each in sliced(outcomes.items()) if name not in left}
-            stored = self._storing.judge(failed, began=began, now=self._now())
-            self._notes = [*reading.verdict.notes, *self.hidden_notes, *sentences(_left_alone, left)]
-            return [*reading.verdict.problems, *stored.problems, *stored.notes]
-
-        return await in_slices(judge)
+    def _judge_round(self, reading: Reading, outcomes: Outcomes, began: float) -> list[str]:
+        """Renew the notes, and return the problems. A group that is in use here is left alone, which is no failure."""
+        in_use = {}
+        others = {}
+        for name, error in sliced(outcomes.items()):
+            if error is not None and error.code is ErrorCode.NON_EMPTY_GROUP:
+                in_use[name] = error.message
+            else:
+                others[name] = error
+        of_storing = self._storing.judge(others, began=began, now=self._now())
+        self._notes = [*reading.verdict.notes, *self.hidden_notes, *sentences(_left_alone, in_use)]
+        # Our own coordinators offer the request, so even what looks like its absence is a problem.
+        return [*reading.verdict.problems, *of_storing.problems, *of_storing.notes]
 
     async def read(self, cluster: SourceCluster, *, stable_in: Collection[str] = ()) -> Reading:
-        """The selected groups with their offsets."""
+        """The selected groups with their offsets. Those in the topics of `stable_in` must not await a transaction."""
         if not self._remote.link.settings.groups:
-            return Reading({}, {}, {}, [])
+            return Reading(groups={}, offsets={}, refusals={}, gaps=[])
         reading = await self._reader.read(cluster, stable_in)
-        await in_slices(self._note, reading)
+        await in_slices(self._note_offsets, reading)
         return reading
 
-    def _note(self, reading: Reading) -> None:
+    def _note_offsets(self, reading: Reading) -> None:
         now = self._now()
         for name, offsets in sliced(reading.offsets.items()):
             before = self._offsets.get(name, {})
-            if offsets != before:
-                self.moved_at |= {place[0]: now for place, each in offsets.items() if before.get(place) != each}
-                self._offsets[name] = offsets
-        for table in (self._offsets, self._sent):
+            if offsets == before:
+                continue
+            for (topic, index), offset in offsets.items():
+                if before.get((topic, index)) != offset:
+                    self.moved_at[topic] = now
+            self._offsets[name] = offsets
+        for table in (self._offsets, self._stored):
             for name in table.keys() - self._reader.known.keys():
                 del table[name]
 
     async def copy(self, reading: Reading, topics: Sequence[Topic], led: Led, *, is_final: bool = False) -> Outcomes:
         """Store the offsets in `topics`. Return the outcome for each group that was sent; with `is_final`, all are.
 
-        `led` must have been reported after `reading`.
+        The leaders' reports `led` must be newer than `reading`.
         """
-        due = await in_slices(list, self._due(reading, {each.name: each for each in topics}, led, is_final=is_final))
+        by_name = {each.name: each for each in topics}
+        due = await in_slices(list, self._due(reading, by_name, led, is_final=is_final))
         outcomes = await offset_sending.send(self._context, due)
         now = self._now()
-        self._sent |= {each.group_id: (each, now) for each in due if outcomes[each.group_id] is None}
+        for group in due:
+            if outcomes[group.group_id] is None:
+                self._stored[group.group_id] = _Stored(group=group, at=now)
         return outcomes
 
     def _due(self, reading: Reading, topics: Mapping[str, Topic], led: Led, *, is_final: bool) -> Iterator[CopiedGroup]:
+        """The groups whose offsets have changed, or were stored long ago."""
         for name, offsets in sliced(reading.offsets.items()):
-            rows: dict[str, list[CopiedOffset]] = {}
-            for (topic_name, index), (offset, metadata) in sliced(sorted(offsets.items())):
-                topic = topics.get(topic_name)
-                here = None if topic is None else led.get((topic.topic_id, index))
-                if here is not None and (here.is_verified or is_final):
-                    capped = Offset(min(offset, here.high_watermark))
-                    row = CopiedOffset(partition=PartitionIndex(index), offset=capped, metadata=metadata)
-                    rows.setdefault(topic_name, []).append(row)
             group = CopiedGroup(
                 group_id=GroupId(name),
-                topics=tuple([_copied(topics[each], partitions) for each, partitions in rows.items()]),
+                topics=_storable(offsets, topics, led, is_final=is_final),
                 is_share_group=reading.groups[name].kind == "share",
             )
-            sent, sent_at = self._sent.get(name, (None, 0.0))
-            if rows and (is_final or sent != group or self._now() - sent_at >= RESEND_S):
-                if sent is not None:
-                    self._sent[name] = sent, -RESEND_S  # until the new ones are confirmed
-                yield group
+            if not group.topics:
+                continue
+            stored = self._stored.get(name)
+            if stored is not None:
+                if not is_final and stored.group == group and self._now() - stored.at < RESEND_S:
+                    continue
+                # Until the new offsets are confirmed, the coordinator may have either.
+                self._stored[name] = stored._replace(at=-inf)
+            yield group
+
+    # Configs
 
     async def follow_configs(self) -> list[str]:
         """Set the configs that groups have at the source. Return why some cannot be set. Raises ApiError."""
-        began, source = self._now(), await self._remote.open()
+        began = self._now()
+        source = await self._remote.open()
         kinds = {name: each.kind for name, each in self._reader.known.items() if each.kind != "classic"}
         found: _Configs
         try:
@@ -166,23 +190,33 @@ class Groups:
         except ApiError as error:
             found = dict.fromkeys(kinds, error)
         refusals: dict[str, str] = {}
-        of_streams: dict[str, str] = {}
+        # A config of a streams group that cannot be set here is only a note.
+        refusals_of_streams: dict[str, str] = {}
+
+        def note_refusal(name: str, why: str) -> None:
+            if kinds[name] == "streams":
+                refusals_of_streams[name] = why
+            else:
+                refusals[name] = why
 
         def plan(image: Image) -> Iterator[Command]:
+            settings = self._context.live.file.groups
             for name, configs in sliced(found.items()):
                 if not isinstance(configs, ApiError):
                     own = {key: each.value for key, each in configs.items() if each.is_own}
-                    refused = partial((of_streams if kinds[name] == "streams" else refusals).__setitem__, name)
-                    yield from decide.configure_group(image, name, own, self._context.live.file.groups, refused)
+                    yield from decide.configure_group(image, name, own, settings, partial(note_refusal, name))
 
         def judge() -> list[str]:
-            # Waiting does not help with these, so they do not hold up a promotion.
-            final = {
-                name: f"the source answers {code.name}" for name, e in sliced(found.items()) if (code := _final(e))
-            }
-            others = {name: each for name, each in sliced(found.items()) if name not in final}
+            final = {}
+            others = {}
+            for name, answer in sliced(found.items()):
+                if isinstance(answer, ApiError) and _is_final(answer):
+                    final[name] = f"the source answers {answer.code.name}"
+                else:
+                    others[name] = answer
             verdict = self._configuring.judge(others, began=began, now=self._now())
-            self.of_configs = verdict._replace(notes=verdict.notes + sentences(_configs_stay, of_streams))
+            notes = verdict.notes + sentences(_configs_stay, refusals_of_streams)
+            self.of_configs = Verdict(notes=notes, waits=verdict.waits, losses=verdict.losses)
             return [*verdict.problems, *sentences(_configs_stay, final | refusals)]
 
         if await in_slices(list, plan(self._context.store.image)):
@@ -190,11 +224,33 @@ class Groups:
         return await in_slices(judge)
 
 
-def _final(answer: object) -> ErrorCode | None:
-    if not isinstance(answer, ApiError) or answer.code.retriable:
-        return None
-    is_denied = answer.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-    return answer.code if is_denied or not may_be_lacking(answer) else None
+def _storable(
+    offsets: GroupOffsets, topics: Mapping[str, Topic], led: Led, *, is_final: bool
+) -> tuple[CopiedTopic, ...]:
+    """A group's offsets in the verified copies of `topics`, each at most the high watermark here (L5). May pause."""
+    rows_by_topic: dict[str, list[CopiedOffset]] = {}
+    for (topic_name, index), (offset, metadata) in sliced(sorted(offsets.items())):
+        topic = topics.get(topic_name)
+        if topic is None:
+            continue
+        report = led.get((topic.topic_id, index))
+        if report is not None and (report.is_verified or is_final):
+            capped = Offset(min(offset, report.high_watermark))
+            row = CopiedOffset(partition=PartitionIndex(index), offset=capped, metadata=metadata)
+            rows_by_topic.setdefault(topic_name, []).append(row)
+    return tuple([_copied(topics[name], rows) for name, rows in rows_by_topic.items()])
+
+
+def _copied(topic: Topic, partitions: list[CopiedOffset]) -> CopiedTopic:
+    assert topic.mirror is not None
+    return CopiedTopic(topic_id=topic.topic_id, mirror_epoch=topic.mirror.epoch, partitions=tuple(partitions))
+
+
+def _is_final(error: ApiError) -> bool:
+    """Whether waiting does not help with this refusal to tell a group's configs. It then does not hold up a promotion."""
+    if error.code.retriable:
+        return False
+    return error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED or not may_be_lacking(error)
 
 
 def _configs_stay(groups: Collection[str]) -> str:
@@ -203,8 +259,3 @@ def _configs_stay(groups: Collection[str]) -> str:
 
 def _left_alone(groups: Collection[str]) -> str:
     return f"not all offsets of the source are stored for {named('group', groups)}"
-
-
-def _copied(topic: Topic, partitions: list[CopiedOffset]) -> CopiedTopic:
-    assert topic.mirror is not None
-    return CopiedTopic(topic_id=topic.topic_id, mirror_epoch=topic.mirror.epoch, partitions=tuple(partitions))

@@ -37,20 +37,24 @@ _Requests = list[list[CopiedGroup]]
 
 
 def may_pass(error: ApiError) -> bool:
+    """Whether sending the offsets again may succeed."""
     return error.code.retriable or error.code is ErrorCode.UNKNOWN_SERVER_ERROR
 
 
 async def send(context: ControllerContext, groups: Sequence[CopiedGroup]) -> Outcomes:
+    """Have the coordinators store these offsets. Each coordinator gets its requests one after another."""
     if groups and OFFSETS_TOPIC not in context.store.image.topic_ids:
         await context.create_offsets_topic()
     outcomes: Outcomes = dict.fromkeys([each.group_id for each in groups])
 
     def fail(group: str, error: ApiError) -> None:
         """A promotion must wait if any part may still be stored."""
-        if (before := outcomes[group]) is None or before.code is ErrorCode.NON_EMPTY_GROUP or may_pass(error):
+        before = outcomes[group]
+        if before is None or before.code is ErrorCode.NON_EMPTY_GROUP or may_pass(error):
             outcomes[group] = error
 
     async def send_to(node_id: NodeId | None, requests: _Requests) -> None:
+        """Once the coordinator is known to be absent, the remaining requests fail without being sent."""
         absence = None if node_id is not None else _unavailable(f"its partition of {OFFSETS_TOPIC} here has no leader")
         for parts in requests:
             errors: Sequence[ApiError | None] = [absence] * len(parts)
@@ -95,16 +99,16 @@ def _by_coordinator(image: Image, groups: Sequence[CopiedGroup], bytes_max: int)
     offsets_topic = image.topic_by_name(OFFSETS_TOPIC)
     leaders = [] if offsets_topic is None else [each.leader for each in offsets_topic.partitions]
     by_node: dict[NodeId | None, _Requests] = {}
-    left: dict[NodeId | None, int] = {}
+    free_bytes: dict[NodeId | None, int] = {}  # In the last request of each node.
     for group in sliced(groups):
         leader = leaders[partition_of(group.group_id, len(leaders))] if leaders else None
         node_id = leader if leader in image.brokers else None
         for part in split(group.group_id, [(t, list(t.partitions)) for t in group.topics], bytes_max=bytes_max):
             size = sum([bytes_of(group.group_id, rows) for _, rows in part])
-            if size > left.get(node_id, 0):
+            if size > free_bytes.get(node_id, 0):
                 by_node.setdefault(node_id, []).append([])
-                left[node_id] = bytes_max
-            left[node_id] -= size
+                free_bytes[node_id] = bytes_max
+            free_bytes[node_id] -= size
             topics = [replace(topic, partitions=tuple(rows)) for topic, rows in part]
             by_node[node_id][-1].append(replace(group, topics=tuple(topics)))
     return by_node

@@ -25,13 +25,14 @@ def tiering_of(
     held: Mapping[str, str],
     others: dict[str, str],
 ) -> tuple[dict[str, str], str | None]:
-    """The configs of tiering that go with `others`, and a remark if the mirror cannot be tiered with these."""
+    """The configs of tiering that go with `others`, and a note if the mirror cannot be tiered with these."""
     told = {key: each for key, each in theirs.items() if key in DEFAULTS and why_invalid(key, each.value) is None}
     wanted = spelled({key: it.value for key, it in told.items() if it.is_own or it.value != DEFAULTS[key]}, TIERING)
     if not is_tiered(wanted):
         wanted = {key: value for key, value in held.items() if key in DEFAULTS and is_tiered(held)}
     # Our brokers' defaults, or the retention that `others` have, may conflict with the wanted values.
-    image, plain = context.store.image, DEFAULTS | {"remote.storage.enable": "true"}
+    image = context.store.image
+    plain = DEFAULTS | {"remote.storage.enable": "true"}
     for configs in (wanted, plain | wanted, plain):
         why = why_not_yet(configs, image.feature_level) or why_not_tiered(
             image, context.live.file, name, others | configs

@@ -53,49 +53,79 @@ class Translation(NamedTuple):
 
 
 def translated(told: Told, settings: LogSettings, held: Mapping[str, str], *, level: int, is_new: bool) -> Translation:
-    """`held` are the configs of the topic here, and `is_new` is true if it becomes a mirror. `level` is our feature level.
+    """The configs that a mirror should have.
+
+    `held` are the configs of the topic here, and `is_new` is true if it becomes a mirror. `level` is our feature level.
 
     Raises:
-        ApiError: `told` is a failure that waiting or a right can mend.
+        ApiError: `told` is a failure that waiting or an ACL can end.
     """
     if isinstance(told, ApiError) and not is_lacking(told):
         raise told
     theirs = {} if isinstance(told, ApiError) else told
-    configs, refusals = mirrored_configs(theirs, settings) if theirs else ({}, [])
-    for name in _NEWER:
-        if name in theirs and theirs[name].is_own and why_invalid(name, theirs[name].value) is None:
-            configs |= spelled({name: theirs[name].value}, level)
-            refusals += filter(None, [why_not_yet({name: theirs[name].value}, level)])
+    configs, refusals = _settable(theirs, settings, level)
     untold = [each for each in KEEPS_ALL if each not in theirs]
-    result = Translation({}, [], [])
+    result = Translation(configs={}, problems=[], notes=[])
     refused: set[str] = set()
     for refusal in refusals:
         # Only a config that has an effect here can make the copy behave differently.
         names = TOPIC_CONFIGS.keys() & set(_WORD.findall(refusal))
-        (result.problems if names else result.notes).append(f"a config of the source is left out: {refusal}")
+        sentence = f"a config of the source is left out: {refusal}"
+        if names:
+            result.problems.append(sentence)
+        else:
+            result.notes.append(sentence)
         refused |= names
+
+    # Each of these steps overrides the earlier ones.
     result.configs.update({name: value for name, value in KEEPS_ALL.items() if name in refused})
     if is_new:
         result.configs.update({name: KEEPS_ALL[name] for name in untold})
     if untold or not is_new:
         result.configs.update({name: value for name, value in held.items() if follows(name) and name not in theirs})
     result.configs.update(configs)
+
+    untold_for_writers = [each for each in _FOR_WRITERS if each not in theirs]
     if untold:
         result.notes.append(_untold(told, untold, result.configs))
-    elif untold := [each for each in _FOR_WRITERS if each not in theirs]:
-        result.notes.append(f"the source does not tell {' and '.join(untold)}, so the values here may differ")
+    elif untold_for_writers:
+        result.notes.append(
+            f"the source does not tell {' and '.join(untold_for_writers)}, so the values here may differ"
+        )
     return result
 
 
+def _settable(
+    theirs: Mapping[str, SourceConfig], settings: LogSettings, level: int
+) -> tuple[dict[str, str], list[str]]:
+    """As `mirrored_configs`, with the newer configs that this feature level allows."""
+    if not theirs:
+        return {}, []
+    configs, refusals = mirrored_configs(theirs, settings)
+    for name in _NEWER:
+        config = theirs.get(name)
+        if config is None or not config.is_own or why_invalid(name, config.value) is not None:
+            continue
+        configs |= spelled({name: config.value}, level)
+        refusal = why_not_yet({name: config.value}, level)
+        if refusal:
+            refusals.append(refusal)
+    return configs, refusals
+
+
 def _untold(told: Told, names: Collection[str], configs: Mapping[str, str]) -> str:
+    """The note on configs that decide which records are kept, and that the source does not tell."""
     if isinstance(told, ApiError):
         what = f"the source does not tell the configs ({told.code.name})"
+    elif told:
+        what = f"the source does not tell {', '.join(names)}"
     else:
-        what = f"the source does not tell {', '.join(names)}" if told else "the source hides the configs"
+        what = "the source hides the configs"
     if all(configs.get(each) == KEEPS_ALL[each] for each in names):
         values = ", ".join([f"{each}={KEEPS_ALL[each]}" for each in names])
+        verb = "stands" if len(names) == 1 else "stand"
         return (
-            f"{what}, so {values} stand{'s' * (len(names) == 1)} in, to lose no record; after the promotion, set the "
+            f"{what}, so {values} {verb} in, to lose no record; after the promotion, set the "
             f"source's values, also of {' and '.join(_FOR_WRITERS)} (rk config set)"
         )
     return f"{what}, so those here may be outdated; compare them with the source's"
@@ -105,20 +135,22 @@ async def doubted(progress: Progress, topics: Sequence[Topic]) -> dict[str, ApiE
     """The topics that the source may have created again. Without an id, only their leaders here can tell."""
     without_id = [each for each in topics if each.mirror and each.mirror.source_topic_id == NO_TOPIC_ID]
     led = await progress.ask_leaders(without_id) if without_id else {}
-    places = await in_slices(partition_keys, without_id)
+    keys = await in_slices(partition_keys, without_id)
     return {
         name: ApiError(ErrorCode.LEADER_NOT_AVAILABLE, f"topic {name!r} is being compared with the source's")
-        for (name, _), key in places.items()
+        for (name, _), key in keys.items()
         if key not in led or not led[key].is_verified
     }
 
 
 class TopicConfigs:
-    """By topic, `problems` say why its configs differ from the source's, and `remarks` what is left out harmlessly."""
+    """Keeps the configs of one link's mirrors in line with the source."""
 
     def __init__(self, context: ControllerContext, remote: Remote, progress: Progress) -> None:
         self.problems: dict[str, str] = {}
-        self.remarks: dict[str, list[str]] = {}
+        """By topic, why its configs differ from the source's."""
+        self.notes: dict[str, list[str]] = {}
+        """By topic, what is left out harmlessly."""
         self._context = context
         self._remote = remote
         self._progress = progress
@@ -140,12 +172,19 @@ class TopicConfigs:
         return self._noted(name, self._translated(name, told, held, is_new=True))
 
     def _translated(self, name: str, told: Told, held: Mapping[str, str], *, is_new: bool) -> Translation:
-        context, others = self._context, {key: value for key, value in held.items() if key not in tiering.DEFAULTS}
+        """As `translated`, with the configs of tiered storage."""
+        context = self._context
+        others = {key: value for key, value in held.items() if key not in tiering.DEFAULTS}
         result = translated(told, context.live.log, others, level=context.store.image.feature_level, is_new=is_new)
-        added, why = tiering.tiering_of(context, name, {} if isinstance(told, ApiError) else told, held, result.configs)
-        result.configs.update(added | KEEPS_ALL if why and added else added)
-        if why:
-            (result.problems if added else result.notes).append(why)
+        theirs = {} if isinstance(told, ApiError) else told
+        of_tiering, why = tiering.tiering_of(context, name, theirs, held, result.configs)
+        result.configs.update(of_tiering)
+        if why and of_tiering:
+            # The mirror stays tiered, but the source's retention does not go with that.
+            result.configs.update(KEEPS_ALL)
+            result.problems.append(why)
+        elif why:
+            result.notes.append(why)
         return result
 
     def _noted(self, name: str, translation: Translation) -> dict[str, str]:
@@ -153,16 +192,16 @@ class TopicConfigs:
         if translation.problems:
             self.problems[name] = "; ".join(translation.problems)
         if translation.notes:
-            self.remarks[name] = translation.notes
+            self.notes[name] = translation.notes
         return translation.configs
 
     def forget(self, names: Collection[str]) -> None:
         for name in names:
             self.problems.pop(name, None)
-            self.remarks.pop(name, None)
+            self.notes.pop(name, None)
 
     async def follow(self, topics: Sequence[Topic]) -> dict[str, ApiError]:
-        """Return why the configs of some topics may be outdated, unless a remark says so. Raises ApiError."""
+        """Return why the configs of some topics may be outdated, unless a note says so. Raises ApiError."""
         unread: dict[str, ApiError] = {}
         for at in range(0, len(topics), TOPICS_PER_DECISION):
             some = topics[at : at + TOPICS_PER_DECISION]
@@ -179,7 +218,8 @@ class TopicConfigs:
                 name: f"its configs do not follow: {waiting[name].message}" for name in waiting.keys() & self._waiting
             }
             self._waiting = self._waiting.difference(names) | waiting.keys()
-            if changed := [each for each in changed if each.name not in waiting]:
+            changed = [each for each in changed if each.name not in waiting]
+            if changed:
                 await self._context.commit(partial(self._reconfigured, changed, cluster, told, unread))
         return unread
 
@@ -191,12 +231,16 @@ class TopicConfigs:
         unread: dict[str, ApiError],
         image: Image,
     ) -> Iterator[AlterTopicConfigs]:
+        """The commands for these topics. Those whose configs cannot be used enter `unread`."""
         for topic in sliced(topics):
-            name, ours, theirs = topic.name, image.topics.get(topic.topic_id), cluster.topics[topic.name]
+            name = topic.name
+            ours = image.topics.get(topic.topic_id)
+            theirs = cluster.topics[name]
             try:
                 translation = self._translated(name, told[name], (ours or topic).configs, is_new=False)
             except ApiError as error:
-                unread[name], self.problems[name] = error, str(error)
+                unread[name] = error
+                self.problems[name] = str(error)
                 continue
             if ours is not None and ours.mirror == topic.mirror and decide.is_of(ours, theirs.topic_id):
                 yield from decide.reconfigure(ours, self._noted(name, translation))

@@ -32,17 +32,19 @@ _Refusals = dict[str, ApiError]
 
 
 class Topics:
-    """`incomplete` names the topics of which the source has partitions without a copy here, and `refusals` say why.
-    `unlisted` names the mirrors that the source's metadata lacks.
-    """
+    """The selected topics of one link's source, and their mirrors here. "Theirs" is a topic there, and "ours" one here."""
 
     def __init__(self, context: ControllerContext, remote: Remote, selection: Selection, progress: Progress) -> None:
         self.incomplete: set[str] = set()
+        """The topics of which the source has partitions without a copy here."""
         self.unlisted: set[str] = set()
+        """The mirrors that the source's metadata lacks."""
         self.refusals: _Refusals = {}
+        """Why the last `follow` has left topics incomplete."""
         self.sees_offsets_topic = False
         self.configs = TopicConfigs(context, remote, progress)
         self._shortages: dict[str, list[str]] = {}
+        """The notes on mirrors that have fewer replicas than at the source."""
         self._context = context
         self._selection = selection
         self._progress = progress
@@ -66,18 +68,23 @@ class Topics:
     @property
     def notes(self) -> list[str]:
         """May pause."""
-        return by_sentence(self.configs.remarks) + by_sentence(self._shortages)
+        return by_sentence(self.configs.notes) + by_sentence(self._shortages)
 
     def final_notes(self, names: Collection[str]) -> list[str]:
         """For a promotion: how the configs and replicas of these topics differ from the source's. May pause."""
         problems = {name: [each] for name, each in self.configs.problems.items()}
-        said = problems, self.configs.remarks, self._shortages
-        return [note for each in said for note in by_sentence(each, names)]
+        return [
+            *by_sentence(problems, names),
+            *by_sentence(self.configs.notes, names),
+            *by_sentence(self._shortages, names),
+        ]
 
     def succeed(self, before: Topics) -> None:
         """A paused link reads no configs, so it goes on saying what was found last."""
-        self.configs.problems, self.configs.remarks = dict(before.configs.problems), dict(before.configs.remarks)
-        self._shortages, self.refusals = before._shortages, before.refusals
+        self.configs.problems = dict(before.configs.problems)
+        self.configs.notes = dict(before.configs.notes)
+        self._shortages = before._shortages
+        self.refusals = before.refusals
 
     def selected(self, cluster: SourceCluster) -> list[SourceTopic]:
         """The topics that the link copies or can copy. May pause."""
@@ -87,34 +94,48 @@ class Topics:
         """A topic stays mirrored when the patterns change."""
         image = self._context.store.image
         handed_over = image.copied_rights.get(self._name, NOTHING_COPIED).topics
-        return [
-            each
-            for each in sliced(cluster.topics.values())
-            if each.error_code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-            and (
-                ((ours := self._mirror_of(each.name)) is not None and ours.is_mirrored)
-                or (each.name not in handed_over and self._selection.has_topic(each))
-            )
-        ]
+
+        def is_wanted(theirs: SourceTopic) -> bool:
+            if theirs.error_code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+                return False
+            if self._is_mirrored(theirs.name):
+                return True
+            # A topic that was promoted and then deleted here is not copied again.
+            return theirs.name not in handed_over and self._selection.has_topic(theirs)
+
+        return [each for each in sliced(cluster.topics.values()) if is_wanted(each)]
 
     def _mirror_of(self, name: str) -> Topic | None:
+        """The topic here if it belongs to this link, even if it is promoted."""
         topic = self._context.store.image.topic_by_name(name)
-        return topic if topic is not None and topic.mirror is not None and topic.mirror.link == self._name else None
+        if topic is None or topic.mirror is None or topic.mirror.link != self._name:
+            return None
+        return topic
+
+    def _is_mirrored(self, name: str) -> bool:
+        ours = self._mirror_of(name)
+        return ours is not None and ours.is_mirrored
 
     def compare(self, cluster: SourceCluster) -> tuple[list[SourceTopic], list[SourceTopic]]:
         """Renew `incomplete`. Return the topics without a mirror, and those whose mirror lacks partitions or the id.
 
         `cluster` must have all topics. May pause.
         """
-        new, grown, incomplete = [], [], set()
+        new = []
+        grown = []
+        incomplete = set()
         for theirs in sliced(self._wanted(cluster)):
-            if (ours := self._mirror_of(theirs.name)) is None:
+            ours = self._mirror_of(theirs.name)
+            if ours is None:
                 new.append(theirs)
                 incomplete.add(theirs.name)
             elif ours.mirror is not None and decide.is_copying(ours) and decide.is_of(ours, theirs.topic_id):
-                if is_short := len(ours.partitions) < len(theirs.leaders):
+                is_short = len(ours.partitions) < len(theirs.leaders)
+                # A source that is upgraded to Kafka 2.8 gives its topics ids.
+                has_new_id = ours.mirror.source_topic_id == NO_TOPIC_ID and theirs.topic_id != NO_TOPIC_ID
+                if is_short:
                     incomplete.add(theirs.name)
-                if is_short or ours.mirror.source_topic_id == NO_TOPIC_ID != theirs.topic_id:
+                if is_short or has_new_id:
                     grown.append(theirs)
         self.incomplete = incomplete
         return new, grown
@@ -122,8 +143,8 @@ class Topics:
     def review(self, cluster: SourceCluster) -> None:
         """Renew `unlisted` and the notes on replicas. Drop what was said of topics that are not mirrored. May pause."""
         mirrors = [each for each in sliced(decide.topics_of(self._context.store.image, self._name)) if each.is_mirrored]
-        said = self.configs.remarks.keys() | self.configs.problems.keys()
-        self.configs.forget([name for name in sliced(said) if not ((t := self._mirror_of(name)) and t.is_mirrored)])
+        mentioned = self.configs.notes.keys() | self.configs.problems.keys()
+        self.configs.forget([name for name in sliced(mentioned) if not self._is_mirrored(name)])
         self.unlisted = {each.name for each in sliced(mirrors) if each.name not in cluster.topics}
         self._shortages = shortages(self._context, cluster, mirrors)
 
@@ -162,10 +183,13 @@ class Topics:
     def _created(
         self, new: Sequence[SourceTopic], told: Mapping[str, Told], refusals: _Refusals, image: Image
     ) -> Iterator[Command]:
-        context, shares = self._context, self._context.disks.shares()
+        """The commands that create these mirrors, or turn existing topics into them. A refusal stops no other topic."""
+        context = self._context
+        shares = context.disks.shares()
         for theirs in sliced(new):
             try:
-                if (ours := image.topic_by_name(theirs.name)) is None:
+                ours = image.topic_by_name(theirs.name)
+                if ours is None:
                     yield decide.create_mirror(
                         image,
                         self._name,
@@ -186,15 +210,19 @@ class Topics:
                 refusals[theirs.name] = error
 
     async def _grow(self, grown: Sequence[SourceTopic], refusals: _Refusals) -> None:
-        refusals |= await doubted(self._progress, [ours for each in grown if (ours := self._mirror_of(each.name))])
-        if grown := [each for each in grown if each.name not in refusals]:
+        """Add partitions, but only to mirrors that are known to be of the same topic."""
+        mirrors = [self._mirror_of(each.name) for each in grown]
+        refusals |= await doubted(self._progress, [each for each in mirrors if each is not None])
+        grown = [each for each in grown if each.name not in refusals]
+        if grown:
             await self._context.disks.glance()
             await self._context.commit(partial(self._grown, grown, refusals))
 
     def _grown(self, grown: Sequence[SourceTopic], refusals: _Refusals, image: Image) -> Iterator[Command]:
         for theirs in sliced(grown):
             try:
-                if (ours := image.topic_by_name(theirs.name)) is not None:
+                ours = image.topic_by_name(theirs.name)
+                if ours is not None:
                     yield from decide.grow(
                         image,
                         ours,

@@ -33,6 +33,8 @@ LAST_OFFSETS_S: Final = 2.0
 
 
 class ForcedPromotion(Promotion):
+    """A promotion that takes what has arrived. It opens each topic as soon as that is safe, and reports what may be lost."""
+
     _obstacles: Sequence[Obstacle] = ()
     """Why the last attempt has left topics sealed."""
     _has_begun = False
@@ -41,11 +43,13 @@ class ForcedPromotion(Promotion):
 
     async def _attempt(self) -> None:
         self._obstacles = ()
-        if (topics := await self._left()) is None:
+        topics = await self._left()
+        if topics is None:
             return
         is_new = any(each.mirror and each.mirror.state is not MirrorState.FORCING for each in topics)
         if not self._has_begun:
-            self._has_begun, self._is_continued = True, not is_new
+            self._has_begun = True
+            self._is_continued = not is_new
         if any(map(is_copying, topics)):
             await self._copy_last_offsets()
         answered = await self._controller.progress.ask_leaders(topics)
@@ -54,7 +58,8 @@ class ForcedPromotion(Promotion):
             self._silent_s = self._controller.remote.silent_s
         if is_new and not self._request.topics:
             await self._commit(partial(count_as_copies, link=self._request.name))
-        sealed = await self._move(topics, MirrorState.FORCING)
+
+        sealed = await self._seal(topics, MirrorState.FORCING)
         led, obstacles = await self._final_reports(sealed, answered)
         ready = [each for each in sealed if each.topic_id not in obstacles]
         await self._open_some(ready, led, are_all=not obstacles)
@@ -63,6 +68,7 @@ class ForcedPromotion(Promotion):
             raise not_yet("a leader or a topic has changed meanwhile")
 
     async def _copy_last_offsets(self) -> None:
+        """Take the latest offsets of the groups if the source still answers."""
         controller = self._controller
         if controller.link.state is LinkState.ACTIVE and controller.remote.silent_s < LAST_OFFSETS_S:
             with suppress(ApiError, TimeoutError):
@@ -79,29 +85,32 @@ class ForcedPromotion(Promotion):
     async def _final_reports(self, sealed: Sequence[Topic], answered: Led) -> tuple[Led, dict[TopicId, Obstacle]]:
         """A leader that has just been silent is not asked again, because the other topics would wait for it."""
         context = self._controller.context
-        asked = await in_slices(
-            lambda: [t for t in sliced(sealed) if all((t.topic_id, p.index) in answered for p in t.partitions)]
-        )
+
+        def has_answered(topic: Topic) -> bool:
+            return all((topic.topic_id, state.index) in answered for state in topic.partitions)
+
+        asked = await in_slices(lambda: [each for each in sliced(sealed) if has_answered(each)])
         led, _ = await self._controller.progress.ask_replicas(asked)
         return led, await in_slices(obstacles_of, sealed, answered | led, context.live.log)
 
     async def _open_some(self, ready: Sequence[Topic], led: Led, *, are_all: bool) -> None:
         """Unless the whole link ends, it is paused: a source that returns must change nothing here."""
-        name, is_whole = self._request.name, not self._request.topics
+        name = self._request.name
+        is_whole = not self._request.topics
         if is_whole and not are_all:
             await self._commit(partial(promotions.promote_and_pause, name=name, sealed=ready, led=led))
         elif ready or is_whole:
             await self._commit(partial(promotions.promote, name=name, sealed=ready, led=led, ends_link=is_whole))
         current = self._controller.context.store.image.topics
         opened = {each.topic_id for each in ready if not current.get(each.topic_id, each).is_mirrored}
-        self._led |= {key: row for key, row in led.items() if key[0] in opened}
+        self._led |= {key: report for key, report in led.items() if report.topic_id in opened}
         if opened:
             self._log_opened(len(opened))
         if len(opened) < len(ready):
             raise not_yet("a leader or a topic has changed meanwhile")
 
     def _is_outdated(self) -> bool:
-        """The follower of a link that this request has paused can still ask the nodes here."""
+        """The controller of a link that this request has paused can still ask the nodes here."""
         return not self._obstacles and super()._is_outdated()
 
     async def _unfinished(self, reason: str) -> PromoteLinkResponse:
@@ -111,6 +120,7 @@ class ForcedPromotion(Promotion):
         text = explained(self._obstacles)
         if not all(each.lasts for each in self._obstacles):
             return replace(response, waiting_for=text)
+        # Waiting does not help, so the client should give up.
         return replace(response, waiting_for=text, error_message=text)
 
     def _report(self, topics: Sequence[Topic]) -> PromoteLinkResponse:
@@ -120,6 +130,7 @@ class ForcedPromotion(Promotion):
         return super()._report(topics)
 
     def _losses(self, topics: Sequence[Topic]) -> Iterator[str]:
+        """The notes of the report: everything that this cluster may lack."""
         yield "records that the source takes or took after its last answer are missing here"
         if self._controller.link.settings.copies_acls:
             yield "an ACL that the source has revoked in its last seconds may still be in force here"

@@ -18,7 +18,7 @@ NAMED_MAX: Final = 20
 
 
 class Obstacle(NamedTuple):
-    """It `lasts` until an operator acts. The others end with an election, or when the in-sync replicas change."""
+    """Why a topic cannot open. One that `lasts` needs an operator. The others end with an election or a change of the ISR."""
 
     topic: str
     reason: str
@@ -31,8 +31,10 @@ def obstacles_of(sealed: Sequence[Topic], led: Led, defaults: LogSettings) -> di
     for topic in sliced(sealed):
         rows = [(each, led.get((topic.topic_id, each.index))) for each in sliced(topic.partitions)]
         least = int(topic.configs.get("min.insync.replicas", defaults.min_insync_replicas))
-        if some := [each for state, row in sliced(rows) if (each := _obstacle(topic, state, row, least))]:
-            found[topic.topic_id] = max(some, key=lambda each: each.lasts)
+        of_partitions = [_obstacle(topic, state, row, least) for state, row in sliced(rows)]
+        obstacles = [each for each in of_partitions if each is not None]
+        if obstacles:
+            found[topic.topic_id] = max(obstacles, key=lambda each: each.lasts)
     return found
 
 
@@ -41,7 +43,8 @@ def _obstacle(topic: Topic, state: PartitionState, row: LedMirror | None, min_in
     final = row.final if row is not None and row.mirror_epoch == topic.mirror.epoch else None
     if final is not None and final.is_settled and not final.open_transactions:
         return None
-    least, lasts = min(min_insync_replicas, replication_factor(state)), True
+    least = min(min_insync_replicas, replication_factor(state))
+    lasts = True
     if state.leader == NO_NODE:
         why = f"has no leader, and needs {_nodes(state.elr or state.replicas)}"
     elif len(state.isr) < least:
@@ -52,12 +55,15 @@ def _obstacle(topic: Topic, state: PartitionState, row: LedMirror | None, min_in
         why = f"cannot write the markers that abort its transactions, and needs disk space on node {state.leader}"
         lasts = len(state.isr) == 1
     elif final is not None:
-        why, lasts = "has an in-sync replica that lacks its last records", False
+        why = "has an in-sync replica that lacks its last records"
+        lasts = False
     elif row is not None:
-        why, lasts = "has not reported its final end", False
+        why = "has not reported its final end"
+        lasts = False
     else:
-        why, lasts = f"is led by node {state.leader}, which does not answer", False
-    return Obstacle(topic.name, f"partition {state.index} {why}", lasts)
+        why = f"is led by node {state.leader}, which does not answer"
+        lasts = False
+    return Obstacle(topic=topic.name, reason=f"partition {state.index} {why}", lasts=lasts)
 
 
 def _nodes(node_ids: Sequence[NodeId]) -> str:
@@ -65,8 +71,10 @@ def _nodes(node_ids: Sequence[NodeId]) -> str:
 
 
 def explained(obstacles: Sequence[Obstacle]) -> str:
+    """One text for the operator, which begins with the obstacles that last."""
     named = sorted(obstacles, key=lambda each: (not each.lasts, each.topic))[:NAMED_MAX]
     parts = [f"topic {each.topic!r} is not open: {each.reason}" for each in named]
-    if more := len(obstacles) - len(named):
+    more = len(obstacles) - len(named)
+    if more:
         parts.append(f"{more} more topics are not open")
     return "; ".join(parts)

@@ -11,7 +11,8 @@ from functools import partial
 from typing import Final
 
 from raftkafka.broker.links.controller.metadata.group_failures import offsets_stay
-from raftkafka.broker.links.controller.metadata.offset_sending import may_pass
+from raftkafka.broker.links.controller.metadata.group_reading import Reading
+from raftkafka.broker.links.controller.metadata.offset_sending import Outcomes, may_pass
 from raftkafka.broker.links.controller.promotion import verification
 from raftkafka.broker.links.controller.promotion.promotion import Promotion, until
 from raftkafka.broker.links.controller.promotion.verification import not_yet, together
@@ -21,16 +22,20 @@ from raftkafka.metadata.decide import promotions
 from raftkafka.metadata.image import Topic
 from raftkafka.model.api.links import MirrorState
 from raftkafka.model.errors import ApiError
-from raftkafka.ports.source import AT_THE_END, SourceCluster
+from raftkafka.ports.source import AT_THE_END, GroupOffsets, SourceCluster
 
 SOURCE_S: Final = 6.0
 """The first answer of the source. A silent one must not keep a promotion by force waiting."""
 
 
 class PlannedPromotion(Promotion):
+    """A promotion that loses nothing. It waits until the source rests and the copies have caught up."""
+
     async def _attempt(self) -> None:
-        controller, self._notes = self._controller, []
-        if (topics := await self._left()) is None:
+        controller = self._controller
+        self._notes = []
+        topics = await self._left()
+        if topics is None:
             return
         verification.check_promotable(controller.link, topics)
         try:
@@ -43,14 +48,18 @@ class PlannedPromotion(Promotion):
             await self._switch(topics, copying)
 
     async def _switch(self, topics: Sequence[Topic], copying: Led) -> None:
-        controller, names = self._controller, [each.name for each in topics]
+        """Follow the metadata once more, then seal, verify and open the topics. `copying` are the leaders' reports."""
+        controller = self._controller
+        names = [each.name for each in topics]
         self._notes += await controller.finish(topics, only=self._request.topics)
         if controller.groups.of_configs.waits:
             raise not_yet(controller.groups.of_configs.waits[0])
         self._notes += controller.groups.of_configs.notes
-        if {each.topic_id for each in await self._left() or ()} != {each.topic_id for each in topics}:
+        left = await self._left() or []
+        if {each.topic_id for each in left} != {each.topic_id for each in topics}:
             raise not_yet("new topics of the source are being copied")
-        sealed = await self._move(topics, MirrorState.PROMOTING)
+
+        sealed = await self._seal(topics, MirrorState.PROMOTING)
         try:
             _, cluster = await together(
                 self._retried(partial(self._settle, sealed)), controller.remote.agreed_metadata(names)
@@ -59,12 +68,12 @@ class PlannedPromotion(Promotion):
                 verification.check_checksums(controller, cluster, sealed, self._led, copying=copying),
                 self._retried(partial(self._copy_last_offsets, cluster, sealed)),
             )
-            await verification.check_same_ends(
-                controller, await controller.remote.agreed_metadata(names), sealed, self._led
-            )
+            # The source must not have moved during those steps.
+            cluster = await controller.remote.agreed_metadata(names)
+            await verification.check_same_ends(controller, cluster, sealed, self._led)
             await self._open(sealed)
         except ApiError:
-            with suppress(ApiError):  # otherwise the follower does it
+            with suppress(ApiError):  # Otherwise the link's duty does it.
                 await controller.context.commit(partial(promotions.unseal, sealed))
             raise
 
@@ -78,22 +87,27 @@ class PlannedPromotion(Promotion):
         self._group_count = sum(each is None for each in outcomes.values())
         # These come first, because a report cuts off a long list of notes.
         self._notes[:0] = [*reading.verdict.notes, *reading.verdict.losses, *groups.hidden_notes]
-        self._notes += [
-            f"group {name[:NAME_CHARS]!r} does not get all offsets of the source: {error.message}"
-            for name, error in outcomes.items()
-            if error is not None
-        ]
-        self._notes += [
-            f"group {name[:NAME_CHARS]!r} still has members at the source; what they commit from now on is not copied"
-            for name in outcomes
-            if reading.groups[name].has_members
-        ]
-        names = {each.name for each in sealed}
-        self._notes += [
-            f"share group {name[:NAME_CHARS]!r} had a lag, so it may get finished records again"
-            for name in outcomes
-            if reading.groups[name].kind == "share"
-            and any(
-                topic in names and offset != AT_THE_END for (topic, _), (offset, _) in reading.offsets[name].items()
+        self._notes += _notes_on_groups(reading, outcomes, {each.name for each in sealed})
+
+
+def _notes_on_groups(reading: Reading, outcomes: Outcomes, topics: set[str]) -> list[str]:
+    """How single groups may go on differently here than they would have at the source."""
+    incomplete = []
+    with_members = []
+    with_lag = []
+    for name, error in outcomes.items():
+        group = reading.groups[name]
+        subject = f"group {name[:NAME_CHARS]!r}"
+        if error is not None:
+            incomplete.append(f"{subject} does not get all offsets of the source: {error.message}")
+        if group.has_members:
+            with_members.append(
+                f"{subject} still has members at the source; what they commit from now on is not copied"
             )
-        ]
+        if group.kind == "share" and _has_lag(reading.offsets[name], topics):
+            with_lag.append(f"share {subject} had a lag, so it may get finished records again")
+    return [*incomplete, *with_members, *with_lag]
+
+
+def _has_lag(offsets: GroupOffsets, topics: set[str]) -> bool:
+    return any(topic in topics and offset != AT_THE_END for (topic, _), (offset, _) in offsets.items())

@@ -11,7 +11,7 @@ import asyncio
 import logging
 from abc import ABC, abstractmethod
 from asyncio.tasks import sleep
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import Final
 
@@ -19,7 +19,7 @@ from raftkafka.broker.controller.context import Plan
 from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.promotion import verification
 from raftkafka.broker.links.controller.promotion.verification import not_yet
-from raftkafka.broker.links.controller.status.progress import Key, Led
+from raftkafka.broker.links.controller.status.progress import UNKNOWN, Key, Led
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.decide import promotions
@@ -32,8 +32,9 @@ _log = logging.getLogger("raftkafka.links")
 
 WAIT_MAX_S: Final = 10.0
 ANSWER_S: Final = 25.0
-"""A request ends before the node that has forwarded it gives up. The follower unseals what an attempt has left sealed."""
+"""A request ends before the node that has forwarded it gives up. The link's duty unseals what an attempt has left sealed."""
 POLL_S: Final = 0.05
+PAUSE_MAX_S: Final = 1.0
 SEALED_S: Final = 3.0
 """How long a step is retried while the topics are sealed."""
 NOTES_MAX: Final = 100
@@ -54,7 +55,7 @@ _FINAL: Final = frozenset(
 
 
 class Promotion(ABC):
-    """One request. `commit` checks the caller's rights once more."""
+    """One request to promote, which repeats its attempts for a while. `commit` checks the caller's ACLs once more."""
 
     def __init__(
         self, controller: LinkController, request: PromoteLink, commit: Callable[[Plan], Awaitable[None]]
@@ -66,12 +67,14 @@ class Promotion(ABC):
         self._notes: list[str] = []
         self._group_count = 0
         self._ends_before: dict[Key, int] = {}
+        """The highest ends that the source was seen to have. They tell what a promotion by force has left behind."""
         self._led: Led = {}
+        """The leaders' final reports on the sealed topics."""
         self._is_continued = False
         """Whether an earlier request has begun this promotion by force. Only that one knew what its topics lack."""
 
     async def run(self) -> PromoteLinkResponse:
-        """Raises ApiError if waiting cannot help."""
+        """Attempt the promotion until it succeeds or the request's time is over. Raises ApiError if waiting cannot help."""
         # By force, the next attempt is what waits for the seal and the abort markers to reach the replicas.
         least_s = SEALED_S if self._request.force else 0
         deadline = self._now() + min(max(self._request.wait_ms / 1000, least_s), WAIT_MAX_S)
@@ -87,7 +90,8 @@ class Promotion(ABC):
                     raise
                 if self._now() >= deadline or self._is_outdated():
                     return await self._unfinished(error.message)
-            await sleep(min(max(POLL_S, self._now() - began), 1.0))
+            # A slow attempt is followed by a long pause, so that it does not keep both clusters busy.
+            await sleep(min(max(POLL_S, self._now() - began), PAUSE_MAX_S))
 
     @abstractmethod
     async def _attempt(self) -> None:
@@ -98,10 +102,12 @@ class Promotion(ABC):
         return PromoteLinkResponse(waiting_for=reason)
 
     def _is_outdated(self) -> bool:
+        """Whether the link has changed, so that the request must be repeated with its new controller."""
         link = self._controller.link
         return self._controller.context.store.image.links.get(link.name) != link
 
     async def _chosen(self) -> list[Topic]:
+        """The topics that the request names, or all of the link."""
         topics = {each.name: each for each in await self._controller.mirrors()}
         for name in self._request.topics:
             if name not in topics:
@@ -114,10 +120,12 @@ class Promotion(ABC):
         topics = [each for each in await self._chosen() if each.is_mirrored]
         link = self._controller.context.store.image.links.get(self._request.name)
         is_over = link is not None and link.state is LinkState.PROMOTED
-        return None if not topics and (self._request.topics or is_over) else topics
+        if not topics and (self._request.topics or is_over):
+            return None
+        return topics  # A link without topics still has to end.
 
-    async def _move(self, topics: Sequence[Topic], state: MirrorState) -> list[Topic]:
-        """Seal the topics, and return them as they are then."""
+    async def _seal(self, topics: Sequence[Topic], state: MirrorState) -> list[Topic]:
+        """Seal the topics, and return them as they are in that `state`."""
         await self._commit(
             lambda _: [
                 decide.moved(t, state, t.mirror.reason) for t in topics if t.mirror and t.mirror.state is not state
@@ -129,6 +137,7 @@ class Promotion(ABC):
         return [sealed[each.topic_id] for each in topics]
 
     async def _retried(self, step: Callable[[], Awaitable[None]]) -> None:
+        """Repeat a step for up to SEALED_S, which costs less than unsealing the topics and beginning again."""
         deadline = self._now() + SEALED_S
         while True:
             try:
@@ -139,6 +148,7 @@ class Promotion(ABC):
             await sleep(POLL_S)
 
     async def _settle(self, sealed: Sequence[Topic]) -> None:
+        """Get the final ends of the logs. Raises ApiError until all in-sync replicas have them."""
         image = self._controller.context.store.image
         current = [image.topics.get(each.topic_id, each) for each in sealed]
         self._led, silent = await self._controller.progress.ask_replicas(current)
@@ -147,7 +157,8 @@ class Promotion(ABC):
             raise not_yet(f"node {min(silent)} here is in sync but does not answer")
 
     async def _open(self, sealed: Sequence[Topic]) -> None:
-        name, ends_link = self._request.name, not self._request.topics
+        name = self._request.name
+        ends_link = not self._request.topics
         await self._commit(lambda image: promotions.promote(image, name, sealed, self._led, ends_link=ends_link))
         if await self._left() is not None:
             raise not_yet("a leader or a topic has changed meanwhile")
@@ -158,7 +169,7 @@ class Promotion(ABC):
         _log.info("link %s: %d topics are promoted%s", self._request.name, count, how)
 
     def _report(self, topics: Sequence[Topic]) -> PromoteLinkResponse:
-        rows = [row for each in sliced(topics) for row in self._rows(each, self._ends_before)]
+        rows = [row for each in sliced(topics) for row in self._rows(each)]
         opened = [each for each in sliced(topics) if not each.is_mirrored]
         doubts = [f"topic {t.name!r}: {KEEPS_DELETED_KEYS}" for t in opened if t.mirror and t.mirror.misses_tombstones]
         notes = _limited(self._notes) + _limited(doubts)
@@ -166,35 +177,50 @@ class Promotion(ABC):
             notes.append("the topics were already promoted")
         return PromoteLinkResponse(partitions=tuple(rows), group_count=self._group_count, notes=tuple(notes))
 
-    def _rows(self, topic: Topic, source_ends: Mapping[Key, int]) -> list[PromotedPartition]:
+    def _rows(self, topic: Topic) -> list[PromotedPartition]:
         assert topic.mirror is not None
         rows = []
+        # A topic that is not open has no end offsets, and so no rows.
         for state, end in zip(sliced_rows(topic.partitions), topic.mirror.end_offsets, strict=False):
-            key = topic.topic_id, state.index
+            key = (topic.topic_id, state.index)
             final = self._led[key].final if key in self._led else None
             aborted = 0 if final is None else final.aborted_transactions
-            missing = 0
-            if self._request.force and (key in self._led or not self._led or self._is_continued):
-                known = source_ends.get(key, -1) if key in self._led else -1
-                missing = -1 if known < 0 or topic.mirror.reason else max(0, known - (end - aborted))
             rows.append(
                 PromotedPartition(
                     topic=topic.name,
                     partition=state.index,
                     end_offset=end,
-                    missing=missing,
+                    # Each abort marker has taken an offset that is not the source's.
+                    missing=self._missing(key, copied_end=end - aborted, was_stopped=bool(topic.mirror.reason)),
                     aborted_transactions=aborted,
                 )
             )
         return rows
 
+    def _missing(self, key: Key, *, copied_end: int, was_stopped: bool) -> int:
+        """The offsets that the source is known to have beyond the copy, or UNKNOWN."""
+        if not self._request.force:
+            return 0
+        if key not in self._led:
+            # An earlier request has opened the partition. It was a separate promotion if this request has begun its own.
+            is_separate = bool(self._led) and not self._is_continued
+            return 0 if is_separate else UNKNOWN
+        source_end = self._ends_before.get(key, UNKNOWN)
+        if source_end < 0 or was_stopped:
+            return UNKNOWN
+        return max(0, source_end - copied_end)
+
 
 def _limited(notes: list[str]) -> list[str]:
-    return notes[:NOTES_MAX] + [f"{len(notes) - NOTES_MAX} more notes"] * (len(notes) > NOTES_MAX)
+    shown = notes[:NOTES_MAX]
+    if len(notes) > NOTES_MAX:
+        shown.append(f"{len(notes) - NOTES_MAX} more notes")
+    return shown
 
 
 @asynccontextmanager
 async def until(deadline: float, reason: str) -> AsyncIterator[None]:
+    """End the block at `deadline`, with a retriable ApiError that has this `reason`."""
     try:
         async with asyncio.timeout_at(deadline):
             yield

@@ -18,6 +18,7 @@ from raftkafka.metadata.decide.links import is_copying
 from raftkafka.metadata.image import Topic
 from raftkafka.metadata.links import Link
 from raftkafka.model.api.links import LinkState, MirrorState
+from raftkafka.model.api.mirrors import LedMirror
 from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced
@@ -36,6 +37,7 @@ _Second = TypeVar("_Second")
 
 
 def not_yet(reason: str) -> ApiError:
+    """An error after which the promotion is attempted again."""
     return ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, reason)
 
 
@@ -50,6 +52,7 @@ async def together(first: Awaitable[_First], second: Awaitable[_Second]) -> tupl
 
 
 def check_promotable(link: Link, topics: Sequence[Topic]) -> None:
+    """The link and its topics allow a promotion without force."""
     if link.state is LinkState.PAUSED:
         raise ApiError(ErrorCode.POLICY_VIOLATION, f"link {link.name!r} is paused; resume it, or promote by force")
     for topic in topics:
@@ -85,37 +88,56 @@ async def check_quiet(
 async def _check_logs(
     controller: LinkController, cluster: SourceCluster, topics: Sequence[Topic], quiet_ms: int
 ) -> Led:
-    progress, source = controller.progress, controller.remote.source
-    places = await in_slices(partition_keys, topics)
-    ends = await _source_ends(controller, cluster, topics, places)
+    """The part of `check_quiet` that concerns the logs."""
+    progress = controller.progress
+    source = controller.remote.source
+    keys = await in_slices(partition_keys, topics)
+    ends = await _source_ends(controller, cluster, topics, keys)
     rested_since = asyncio.get_running_loop().time() - quiet_ms / 1000
     if quiet_ms and any(progress.source_ends[key].since > rested_since for key in ends):
-        busy = max(places, key=lambda each: progress.source_ends[places[each]].since)
+        busy = max(keys, key=lambda each: progress.source_ends[keys[each]].since)
         raise not_yet(f"the source still takes writes to topic {busy[0]!r}")
     stable, starts, led = await asyncio.gather(
-        source.offsets(cluster, places, LATEST, read_committed=True),
-        source.offsets(cluster, places, EARLIEST),
+        source.offsets(cluster, keys, LATEST, read_committed=True),
+        source.offsets(cluster, keys, EARLIEST),
         progress.ask_leaders(topics),
     )
 
     def compare() -> None:
         copying = {each.topic_id for each in sliced(topics) if is_copying(each)}
-        for place, key in sliced(places.items()):
-            if _number(stable[place]) < ends[key]:
-                raise not_yet(f"the source has an open transaction in {_name(place)}")
-            if (row := led.get(key)) is None:
-                raise not_yet(f"the leader of {_name(place)} here does not answer")
-            why = f": {row.divergence or row.problem}" if row.divergence or row.problem else ""
-            if row.high_watermark != ends[key] or row.log_start_offset < _number(starts[place]):
-                part = "end" if row.high_watermark != ends[key] else "start"
-                why = why or f" with the {part} of partition {place[1]}"
-                raise not_yet(f"the copy of topic {place[0]!r} has not caught up{why}")
+        for source_partition, key in sliced(keys.items()):
+            if _number(stable[source_partition]) < ends[key]:
+                raise not_yet(f"the source has an open transaction in {_name(source_partition)}")
+            report = led.get(key)
+            if report is None:
+                raise not_yet(f"the leader of {_name(source_partition)} here does not answer")
+            _check_caught_up(source_partition, report, starts[source_partition], ends[key])
             # Sealing would end the leader's comparison. Under a quota, it may take longer than an attempt.
-            if not row.is_verified and key[0] in copying:
-                raise not_yet(f"the last batch of {_name(place)} is still being compared with the source's{why}")
+            if not report.is_verified and report.topic_id in copying:
+                text = f"the last batch of {_name(source_partition)} is still being compared with the source's"
+                raise not_yet(f"{text}{_explanation(report)}")
 
     await in_slices(compare)
     return led
+
+
+def _check_caught_up(source_partition: TopicPartitionTuple, report: LedMirror, start: int | ApiError, end: int) -> None:
+    """The copy has the source's `start` and `end`."""
+    if report.high_watermark != end:
+        part = "end"
+    elif report.log_start_offset < _number(start):
+        part = "start"
+    else:
+        return
+    topic, index = source_partition
+    why = _explanation(report) or f" with the {part} of partition {index}"
+    raise not_yet(f"the copy of topic {topic!r} has not caught up{why}")
+
+
+def _explanation(report: LedMirror) -> str:
+    """The end of a sentence, with the reason that the leader has given, if any."""
+    reason = report.divergence or report.problem
+    return f": {reason}" if reason else ""
 
 
 def check_settled(sealed: Sequence[Topic], led: Led) -> None:
@@ -123,7 +145,8 @@ def check_settled(sealed: Sequence[Topic], led: Led) -> None:
     for topic in sliced(sealed):
         assert topic.mirror is not None
         for state in topic.partitions:
-            row, name = led.get((topic.topic_id, state.index)), _name((topic.name, state.index))
+            row = led.get((topic.topic_id, state.index))
+            name = _name((topic.name, state.index))
             if row is None or row.final is None or row.mirror_epoch != topic.mirror.epoch:
                 raise not_yet(f"the leader of {name} here has not stopped copying")
             if not row.final.is_settled:
@@ -146,7 +169,7 @@ async def check_checksums(
     lasts = unknown | known
 
     async def read(some: _Batches) -> dict[TopicPartitionTuple, FirstBatch | ApiError | None]:
-        wanted = {place: (each.last_offset, each.batch_size) for place, each in some.items()}
+        wanted = {source_partition: (each.last_offset, each.batch_size) for source_partition, each in some.items()}
         return await controller.remote.source.first_batches(cluster, wanted)
 
     found = await read(unknown)
@@ -155,52 +178,62 @@ async def check_checksums(
             found |= await read(known)
 
     def difference() -> tuple[Topic, str] | None:
-        for place, first in sliced(found.items()):
+        for source_partition, first in sliced(found.items()):
             if isinstance(first, ApiError):
                 raise not_yet(str(first))
-            ours, topic = lasts[place], topics[place[0]]
+            ours = lasts[source_partition]
+            topic = topics[source_partition[0]]
             theirs = None if first is None else read_header(first.header)
             if theirs is not None and theirs.base_offset <= ours.last_offset and theirs.crc != ours.crc:
                 compacts = log_config(controller.context.live.log, topic.configs).compacts
                 if not is_same_batch(ours, theirs, compacts=compacts):
-                    return topic, diverged(place, theirs.base_offset)
+                    return topic, diverged(source_partition, theirs.base_offset)
         return None
 
-    if (stop := await in_slices(difference)) is not None:
+    stop = await in_slices(difference)
+    if stop is not None:
         await controller.stopper.stop([stop])
         raise _stopped(*stop)
 
 
 def _last_batches(sealed: Sequence[Topic], led: Led, copying: Led) -> tuple[_Batches, _Batches]:
-    """Those that no leader has compared, and some of the others."""
-    unknown, known, left_bytes = {}, {}, REREAD_BYTES
-    for place, key in sliced(partition_keys(sealed).items()):
+    """The last batches that no leader has compared, and as many of the others as fit into REREAD_BYTES."""
+    unknown = {}
+    known = {}
+    left_bytes = REREAD_BYTES
+    for source_partition, key in sliced(partition_keys(sealed).items()):
         final = led[key].final
-        if final is not None and final.last_batch and not is_stand_in(last := read_header(final.last_batch)):
-            before = copying.get(key)
-            is_known = before is not None and before.is_verified and before.high_watermark == led[key].high_watermark
-            if not is_known:
-                unknown[place] = last
-            elif last.batch_size <= left_bytes:
-                known[place] = last
-                left_bytes -= last.batch_size
+        if final is None or not final.last_batch:
+            continue
+        last = read_header(final.last_batch)
+        if is_stand_in(last):
+            continue  # The link has written it, so the source does not have it.
+        before = copying.get(key)
+        is_known = before is not None and before.is_verified and before.high_watermark == led[key].high_watermark
+        if not is_known:
+            unknown[source_partition] = last
+        elif last.batch_size <= left_bytes:
+            known[source_partition] = last
+            left_bytes -= last.batch_size
     return unknown, known
 
 
 async def check_same_ends(
     controller: LinkController, cluster: SourceCluster, sealed: Sequence[Topic], led: Led
 ) -> None:
-    places = await in_slices(partition_keys, sealed)
-    ends = await _source_ends(controller, cluster, sealed, places)
-    for place, key in places.items():
+    """Each log here ends where the source's does, and has no open transaction."""
+    keys = await in_slices(partition_keys, sealed)
+    ends = await _source_ends(controller, cluster, sealed, keys)
+    for source_partition, key in keys.items():
         if ends[key] != led[key].high_watermark:
-            raise not_yet(f"the source still takes writes to topic {place[0]!r}")
-    for place, key in places.items():
-        if (final := led[key].final) is not None and final.open_transactions:
-            stable = await controller.remote.source.offsets(cluster, [place], LATEST, read_committed=True)
-            if _number(stable[place]) < ends[key]:
-                raise not_yet(f"the source has an open transaction in {_name(place)}")
-            text = f"{_name(place)} has a transaction whose marker the source removed before it was copied"
+            raise not_yet(f"the source still takes writes to topic {source_partition[0]!r}")
+    for source_partition, key in keys.items():
+        final = led[key].final
+        if final is not None and final.open_transactions:
+            stable = await controller.remote.source.offsets(cluster, [source_partition], LATEST, read_committed=True)
+            if _number(stable[source_partition]) < ends[key]:
+                raise not_yet(f"the source has an open transaction in {_name(source_partition)}")
+            text = f"{_name(source_partition)} has a transaction whose marker the source removed before it was copied"
             raise ApiError(
                 ErrorCode.POLICY_VIOLATION, f"{text}; delete the topic here to copy it again, or promote by force"
             )
@@ -209,7 +242,7 @@ async def check_same_ends(
 async def read_groups(controller: LinkController, cluster: SourceCluster) -> Reading:
     """The offsets of all groups that the link's user may read. Those in the topics of `cluster` are decided."""
     if not controller.link.settings.groups:
-        return Reading({}, {}, {}, [])
+        return Reading(groups={}, offsets={}, refusals={}, gaps=[])
     # Kafka before 2.8 creates this topic if it is asked for by name.
     wanted = [OFFSETS_TOPIC] if controller.topics.sees_offsets_topic else []
     before = await controller.remote.metadata(wanted) if wanted else cluster
@@ -217,6 +250,7 @@ async def read_groups(controller: LinkController, cluster: SourceCluster) -> Rea
     if reading.verdict.waits:
         raise not_yet(reading.verdict.waits[0])
     if wanted:
+        # No broker lists a group while its coordinator is away or moves.
         is_led = has_all_coordinators(replace(before, brokers=cluster.brokers))
         if not is_led or (await controller.remote.metadata(wanted)).topics != before.topics:
             raise not_yet("a group coordinator of the source is not available")
@@ -227,19 +261,25 @@ async def _source_ends(
     controller: LinkController,
     cluster: SourceCluster,
     topics: Sequence[Topic],
-    places: Mapping[TopicPartitionTuple, Key],
+    keys: Mapping[TopicPartitionTuple, Key],
 ) -> dict[Key, int]:
+    """The ends of all these partitions. The source must still have the same topics, with no further partition."""
     for topic in topics:
-        if (why := why_not_continued(topic, cluster, {}, {})) is not None:
+        why = why_not_continued(topic, cluster, {}, {})
+        if why is not None:
             raise not_yet(f"topic {topic.name!r}: {why}")
         if len(cluster.topics[topic.name].leaders) > len(topic.partitions):
             raise not_yet(f"topic {topic.name!r} has more partitions at the source")
     ends = await controller.progress.read_source_ends(cluster, topics)
-    for place, key in places.items():
+    for source_partition, key in keys.items():
         if key not in ends:
             controller.remote.prefer_another_broker()
             raise not_yet(
-                str(controller.progress.failures.get(place, f"the source does not tell the end of {_name(place)}"))
+                str(
+                    controller.progress.failures.get(
+                        source_partition, f"the source does not tell the end of {_name(source_partition)}"
+                    )
+                )
             )
     return ends
 
@@ -250,5 +290,5 @@ def _number(found: int | ApiError) -> int:
     return found
 
 
-def _name(place: TopicPartitionTuple) -> str:
-    return f"{place[0]}-{place[1]}"
+def _name(source_partition: TopicPartitionTuple) -> str:
+    return f"{source_partition[0]}-{source_partition[1]}"

@@ -6,7 +6,7 @@ Layer 3. All of it is soft state, which a new controller gathers again.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Mapping, Sequence
 from math import inf
 from typing import Final, NamedTuple
 
@@ -35,119 +35,153 @@ UNKNOWN: Final = -1
 """An offset or a lag that is not known."""
 
 Key = tuple[TopicId, int]
+"""A partition here. The source's partitions are known by the topic's name instead."""
 Led = dict[Key, LedMirror]
-_ByNode = dict[NodeId, list[TopicId]]
+"""The reports of the leaders here."""
+_TopicsByNode = dict[NodeId, list[TopicId]]
 _Answers = Mapping[NodeId, Sequence[LedMirror]]
 
 
 class SourceEnd(NamedTuple):
-    """The end offset of a partition at the source. `since` is the loop's time at which this offset was first seen,
-    and `seen_at` the latest.
-    """
+    """The end offset of a partition at the source. Times are those of the event loop's clock."""
 
     offset: int
     since: float
+    """When this offset was first seen."""
     seen_at: float
+    """When the source has last told it to the controller."""
+
+
+class _Position(NamedTuple):
+    """The highest high watermark of a partition here."""
+
+    high_watermark: int
+    since: float
+    """Since when it has stood there with a lag. It is inf while there is no lag, and -inf if the time is unknown."""
 
 
 def partition_keys(topics: Sequence[Topic]) -> dict[TopicPartitionTuple, Key]:
-    return {(t.name, p.index): (t.topic_id, p.index) for t in sliced(topics) for p in t.partitions}
+    """The keys of all partitions of these topics, by their names at the source. May pause."""
+    return {
+        (topic.name, state.index): (topic.topic_id, state.index)
+        for topic in sliced(topics)
+        for state in topic.partitions
+    }
 
 
 class Progress:
-    """`led` has the latest report of each partition whose leader has answered. `failures` are by the source's places."""
+    """The latest offsets of a link's partitions on both sides."""
 
     def __init__(self, context: ControllerContext, remote: Remote) -> None:
         self.led: Led = {}
+        """The latest report of each partition whose leader has answered."""
         self.source_ends: dict[Key, SourceEnd] = {}
         self.failures: dict[TopicPartitionTuple, ApiError] = {}
+        """Why the source has not told the ends of some partitions."""
         self._context = context
         self._remote = remote
         self._lagging: set[NodeId] = set()
-        self._stood: dict[Key, tuple[int, float]] = {}
-        """The high watermark of each partition, and the loop's time since which it has had that and no lag of 0."""
+        """The nodes that lead a partition with a lag."""
+        self._positions: dict[Key, _Position] = {}
         self._doubts_until = -inf
         self._now = asyncio.get_running_loop().time
 
-    def source_end(self, key: Key) -> int:
-        """The highest end that the controller or the leader has seen, or -1."""
-        seen, led = self.source_ends.get(key), self.led.get(key)
-        return max(-1 if seen is None else seen.offset, -1 if led is None else led.source_end_offset)
-
     def succeed(self, before: Progress) -> None:
         """Keep what was seen under the link's earlier settings."""
-        self.source_ends, self._stood = before.source_ends, before._stood
+        self.source_ends = before.source_ends
+        self._positions = before._positions
         self._doubts_until = before._doubts_until
 
     def doubt(self) -> None:
         """A new controller cannot know how long a partition has stood still, so it assumes the worst until it advances."""
         self._doubts_until = self._now() + DOUBT_S
 
-    def lag(self, key: Key) -> int:
-        """-1 if it is unknown."""
-        end, led, seen = self.source_end(key), self.led.get(key), self.source_ends.get(key)
-        if led is None or seen is None:
-            return -1
-        if end > led.high_watermark:
-            return end - led.high_watermark
-        return 0 if self._now() - seen.seen_at < CURRENT_S else -1
-
-    def standstill_s(self, key: Key) -> float:
-        """How long the partition has had a lag, or an unknown one, without advancing. Infinite if nobody has watched it."""
-        return max(0.0, self._now() - self._stood[key][1]) if key in self._stood and self.lag(key) else 0.0
-
     def keep_only(self, topics: Sequence[Topic]) -> None:
-        """May pause."""
-        ids = {each.topic_id for each in sliced_sparsely(topics)}
-        for table in (self.led, self.source_ends, self._stood):
+        """Forget all other topics. May pause."""
+        kept = {each.topic_id for each in sliced_sparsely(topics)}
+        for table in (self.led, self.source_ends, self._positions):
             for key in sliced_sparsely(list(table)):
-                if key[0] not in ids:
+                topic_id, _ = key
+                if topic_id not in kept:
                     table.pop(key, None)
 
+    def source_end(self, key: Key) -> int:
+        """The highest end that the controller or the leader has seen, or UNKNOWN."""
+        seen = self.source_ends.get(key)
+        report = self.led.get(key)
+        by_controller = UNKNOWN if seen is None else seen.offset
+        by_leader = UNKNOWN if report is None else report.source_end_offset
+        return max(by_controller, by_leader)
+
+    def lag(self, key: Key) -> int:
+        """The offsets that are not committed here, or UNKNOWN."""
+        report = self.led.get(key)
+        seen = self.source_ends.get(key)
+        if report is None or seen is None:
+            return UNKNOWN
+        lag = self.source_end(key) - report.high_watermark
+        if lag > 0:
+            return lag
+        return 0 if self._now() - seen.seen_at < CURRENT_S else UNKNOWN
+
+    def standstill_s(self, key: Key) -> float:
+        """How long the partition has had a lag, or an unknown one, without advancing. Infinite after a `doubt`."""
+        position = self._positions.get(key)
+        if position is None or self.lag(key) == 0:
+            return 0.0
+        return max(0.0, self._now() - position.since)
+
+    # The source
+
     async def read_source_ends(self, cluster: SourceCluster, topics: Sequence[Topic]) -> dict[Key, int]:
-        """The ends that the source has told now. It notes the failures."""
-        places = await in_slices(partition_keys, topics)
-        found = await self._remote.source.offsets(cluster, places, LATEST)
-        return await in_slices(self._note_ends, places, found)
+        """The ends that the source tells now. The other partitions are in `failures`."""
+        keys = await in_slices(partition_keys, topics)
+        found = await self._remote.source.offsets(cluster, keys, LATEST)
+        return await in_slices(self._note_ends, keys, found)
 
     def _note_ends(
-        self, places: Mapping[TopicPartitionTuple, Key], found: Mapping[TopicPartitionTuple, int | ApiError]
+        self, keys: Mapping[TopicPartitionTuple, Key], found: Mapping[TopicPartitionTuple, int | ApiError]
     ) -> dict[Key, int]:
-        ends, now = {}, self._now()
-        for place, key in sliced(places.items()):
-            if isinstance(end := found[place], ApiError):
-                self.failures[place] = end
+        ends = {}
+        now = self._now()
+        for name, key in sliced(keys.items()):
+            end = found[name]
+            if isinstance(end, ApiError):
+                self.failures[name] = end
                 continue
-            self.failures.pop(place, None)
+            self.failures.pop(name, None)
             ends[key] = end
             before = self.source_ends.get(key)
-            self.source_ends[key] = SourceEnd(end, before.since if before and before.offset == end else now, now)
+            since = before.since if before is not None and before.offset == end else now
+            self.source_ends[key] = SourceEnd(offset=end, since=since, seen_at=now)
         return ends
+
+    # The nodes here
 
     async def ask_leaders(self, topics: Sequence[Topic], *, is_final: bool = False) -> Led:
         """The reports of the current leaders. A partition whose leader does not answer is missing."""
-        by_node = await in_slices(_by_node, topics, _leader)
-        return await in_slices(self._note_reports, topics, await self._ask(by_node, by_node, is_final=is_final))
+        of_leaders = await in_slices(_topics_by_node, topics, _leader)
+        answers = await self._ask(of_leaders, of_leaders, is_final=is_final)
+        return await in_slices(self._note_reports, topics, answers)
 
     async def ask_replicas(self, topics: Sequence[Topic]) -> tuple[Led, set[NodeId]]:
         """Have every in-sync replica save its log start. Returns the leaders' final reports and the silent nodes."""
-        leaders = await in_slices(_by_node, topics, _leader)
-        by_node = await in_slices(_by_node, topics, _in_sync)
-        answers = await self._ask(by_node, leaders, is_final=True)
-        return await in_slices(self._note_reports, topics, answers), by_node.keys() - answers.keys()
+        of_leaders = await in_slices(_topics_by_node, topics, _leader)
+        of_replicas = await in_slices(_topics_by_node, topics, _in_sync)
+        answers = await self._ask(of_replicas, of_leaders, is_final=True)
+        reports = await in_slices(self._note_reports, topics, answers)
+        return reports, of_replicas.keys() - answers.keys()
 
-    async def _ask(self, by_node: _ByNode, leaders: Container[NodeId], *, is_final: bool) -> _Answers:
-        """A node that does not answer is missing."""
-        rate = 0 if is_final else self._remote.link.settings.throttled_rate
-        weights = {each: 1.0 if each in self._lagging else IDLE_WEIGHT for each in by_node}
-        unit = rate / sum(weights.values()) if weights else 0
+    async def _ask(self, topics: _TopicsByNode, leaders: Container[NodeId], *, is_final: bool) -> _Answers:
+        """Ask each node about its topics, and tell it its share of the throttle. A node that does not answer is missing."""
+        rates = {} if is_final else self._throttled_rates(topics)
 
         async def ask(node_id: NodeId) -> tuple[LedMirror, ...] | None:
             request = DescribeMirrors(
                 broker_id=self._context.live.file.node_id,
                 link=self._remote.link.name,
-                topic_ids=tuple(by_node[node_id]),
-                throttled_rate=rate and min(rate, max(1, int(unit * weights[node_id]))),
+                topic_ids=tuple(topics[node_id]),
+                throttled_rate=rates.get(node_id, 0),
                 is_final=is_final,
             )
             timeout_s = FINAL_TIMEOUT_S if is_final and node_id in leaders else POLL_TIMEOUT_S
@@ -159,40 +193,74 @@ class Progress:
             assert isinstance(response, DescribeMirrorsResponse)
             return response.partitions
 
-        answers = await asyncio.gather(*map(ask, by_node))
-        return {node_id: rows for node_id, rows in zip(by_node, answers, strict=True) if rows is not None}
+        answers = await asyncio.gather(*[ask(node_id) for node_id in topics])
+        return {node_id: rows for node_id, rows in zip(topics, answers, strict=True) if rows is not None}
+
+    def _throttled_rates(self, node_ids: Collection[NodeId]) -> dict[NodeId, int]:
+        """Divide the link's throttle, if it has one. The nodes with a lag get most of it."""
+        rate = self._remote.link.settings.throttled_rate
+        if not rate or not node_ids:
+            return {}
+        weights = {node_id: 1.0 if node_id in self._lagging else IDLE_WEIGHT for node_id in node_ids}
+        unit = rate / sum(weights.values())
+        return {node_id: min(rate, max(1, int(unit * weight))) for node_id, weight in weights.items()}
 
     def _note_reports(self, topics: Sequence[Topic], answers: _Answers) -> Led:
-        found: Led = {}
+        """Keep the reports that come from the current leaders, and forget the older ones of these topics."""
+        reports: Led = {}
         by_id = {each.topic_id: each for each in topics}
         for node_id, rows in answers.items():
             has_lag = False
             for row in sliced(rows):
-                key, state = (row.topic_id, row.partition), by_id[row.topic_id].partition(row.partition)
-                if state is not None and (state.leader, state.leader_epoch) == (node_id, row.leader_epoch):
-                    if row.source_end_offset >= 0 and key not in self.source_ends:
-                        self.source_ends[key] = SourceEnd(row.source_end_offset, self._now(), -inf)
-                    found[key] = self.led[key] = row
-                    has_lag = self._note_advance(key, row.high_watermark) > 0 or has_lag
-            (self._lagging.add if has_lag else self._lagging.discard)(node_id)
+                state = by_id[row.topic_id].partition(row.partition)
+                if state is None or state.leader != node_id or state.leader_epoch != row.leader_epoch:
+                    continue
+                key = (row.topic_id, row.partition)
+                reports[key] = row
+                if self._note_report(key, row) > 0:
+                    has_lag = True
+            if has_lag:
+                self._lagging.add(node_id)
+            else:
+                self._lagging.discard(node_id)
+
         for topic in sliced(topics):
             for state in topic.partitions:
-                if (topic.topic_id, state.index) not in found:
-                    self.led.pop((topic.topic_id, state.index), None)
-        return found
+                key = (topic.topic_id, state.index)
+                if key not in reports:
+                    self.led.pop(key, None)
+        return reports
 
-    def _note_advance(self, key: Key, end: int) -> int:
-        """Return the lag."""
-        now, lag = self._now(), self.lag(key)
-        before, since = self._stood.get(key, (end, -inf if now < self._doubts_until else now))
-        self._stood[key] = max(before, end), inf if not lag else now if end > before else min(since, now)
+    def _note_report(self, key: Key, report: LedMirror) -> int:
+        """Return the partition's lag."""
+        now = self._now()
+        if report.source_end_offset >= 0 and key not in self.source_ends:
+            # The leader may have heard this long ago, so it cannot prove a lag of 0.
+            self.source_ends[key] = SourceEnd(offset=report.source_end_offset, since=now, seen_at=-inf)
+        self.led[key] = report
+
+        lag = self.lag(key)
+        before = self._positions.get(key)
+        if before is None:
+            before = _Position(high_watermark=report.high_watermark, since=-inf if now < self._doubts_until else now)
+        if lag == 0:
+            since = inf
+        elif report.high_watermark > before.high_watermark:
+            since = now
+        else:
+            since = min(before.since, now)
+        self._positions[key] = _Position(high_watermark=max(before.high_watermark, report.high_watermark), since=since)
         return lag
 
 
-def _by_node(topics: Sequence[Topic], nodes_of: Callable[[PartitionState], Sequence[NodeId]]) -> _ByNode:
-    by_node: _ByNode = {}
+def _topics_by_node(topics: Sequence[Topic], nodes_of: Callable[[PartitionState], Sequence[NodeId]]) -> _TopicsByNode:
+    by_node: _TopicsByNode = {}
     for topic in sliced(topics):
-        for node_id in sorted({one for each in topic.partitions if each.leader != NO_NODE for one in nodes_of(each)}):
+        node_ids: set[NodeId] = set()
+        for state in topic.partitions:
+            if state.leader != NO_NODE:
+                node_ids.update(nodes_of(state))
+        for node_id in sorted(node_ids):
             by_node.setdefault(node_id, []).append(topic.topic_id)
     return by_node
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.survey.findings import Findings
+from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced
 
@@ -16,25 +17,36 @@ async def read_users(controller: LinkController) -> list[str]:
 def examine(
     found: Findings,
     controller: LinkController,
-    rights: tuple[list[tuple[str, str]], list[str]] | ApiError,
+    findings: tuple[list[tuple[str, str]], list[str]] | ApiError,
     users: list[str] | ApiError,
 ) -> None:
-    """`rights` is the result of `Rights.findings`. May pause."""
-    settings = controller.link.settings
-    if isinstance(rights, ApiError):
-        wanted = ["ACLs"] * settings.copies_acls + ["quotas"] * settings.copies_quotas
-        text = f"{' and '.join(wanted)} cannot be examined, and may not follow: {rights.message}"
-        rights = [(wanted[0].lower(), text)] if wanted else [], []
-    warnings, named_in_acls = rights
-    for kind, message in warnings:
-        found.note(kind, message)
+    """`findings` is the result of `AclsAndQuotas.findings`, and `users` that of `read_users`. May pause."""
+    named_in_acls: list[str] = []
+    if isinstance(findings, ApiError):
+        _note_unread(found, controller.link.settings, findings)
+    else:
+        warnings, named_in_acls = findings
+        for kind, message in warnings:
+            found.note(kind, message)
+
     text = "needs a new SCRAM password here (rk user set), because Kafka exports no credentials"
     if isinstance(users, ApiError):
-        found.note(
-            "users", f"the source does not list its SCRAM users ({users.code.name}); each needs a new password here"
-        )
-        users, text = named_in_acls, "is named in an ACL, and needs a new password here if it logs in with SCRAM"
+        unlisted = f"the source does not list its SCRAM users ({users.code.name}); each needs a new password here"
+        found.note("users", unlisted)
+        users = named_in_acls
+        text = "is named in an ACL, and needs a new password here if it logs in with SCRAM"
     here = {each.user for each in sliced(controller.context.store.image.credentials)}
     for user in sliced(users):
         if user not in here:
             found.note("users", text, user=user)
+
+
+def _note_unread(found: Findings, settings: LinkSettings, error: ApiError) -> None:
+    wanted = []
+    if settings.copies_acls:
+        wanted.append("ACLs")
+    if settings.copies_quotas:
+        wanted.append("quotas")
+    if wanted:
+        text = f"{' and '.join(wanted)} cannot be examined, and may not follow: {error.message}"
+        found.note(wanted[0].lower(), text)

@@ -26,15 +26,16 @@ _ByTopic = Mapping[str, _Configs | ApiError]
 
 
 async def read(names: Collection[str], controller: LinkController) -> _ByTopic:
-    """Raises ApiError."""
+    """The configs of these topics at the source. Raises ApiError."""
     return await controller.remote.source.configs(ResourceType.TOPIC, sorted(names))
 
 
 def examine(
     found: Findings, context: ControllerContext, topics: Sequence[SourceTopic], answer: _ByTopic | ApiError
 ) -> set[str]:
-    """Returns the topics that are tiered here. May pause."""
-    brokers, tiered = broker_count(context.store.image), set[str]()
+    """Note the differences, and return the topics that are tiered here. May pause."""
+    brokers = broker_count(context.store.image)
+    tiered: set[str] = set()
     for topic in sliced(topics):
         theirs = answer if isinstance(answer, ApiError) else answer[topic.name]
         if isinstance(theirs, ApiError):
@@ -56,10 +57,12 @@ def _unread(found: Findings, name: str, error: ApiError, *, is_of_all: bool) -> 
 
 
 def _configs(found: Findings, context: ControllerContext, name: str, theirs: _Configs) -> bool:
+    """Note how the configs of one mirror would differ. Returns whether it would be tiered."""
     others, refusals = mirrored_configs(theirs, context.live.log)
     for refusal in refusals:
         found.note("config", f"a config is left out: {refusal}", topic=name)
-    if untold := untold_configs(theirs):
+    untold = untold_configs(theirs)
+    if untold:
         text = f"some configs do not follow, because the source does not tell them: {', '.join(untold)}; {_BY_HAND}"
         found.note("config", text, topic=name)
     tiering, why = tiering_of(context, name, theirs, {}, others)
@@ -79,4 +82,6 @@ def _fewer_replicas(ours: int, theirs: int, least: int) -> str:
     text = f"has {theirs} replicas at the source, and only {ours} here"
     if least > ours:
         return f"{text}, so acks=all waits for fewer than its min.insync.replicas={least}"
-    return f"{text}, so with min.insync.replicas={least} one failed node stops its writes" if least == ours else text
+    if least == ours:
+        return f"{text}, so with min.insync.replicas={least} one failed node stops its writes"
+    return text

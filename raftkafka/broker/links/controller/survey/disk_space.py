@@ -35,17 +35,22 @@ def examine(
     theirs: Mapping[int, Mapping[TopicPartitionTuple, int]],
     ours: Reading,
 ) -> None:
+    """Note a partition that fits on no disk, and a total that exceeds the free bytes. May pause."""
     brokers = [each.node_id for each in available_brokers(ours.image)]
     if not brokers or not all(each in ours.reports and ours.reports[each].disks for each in brokers):
         return
     free = [disk.free_bytes for each in brokers for disk in ours.reports[each].disks]
-    needed, most = 0, max(free)
+    needed = 0
+    most = max(free)
     for topic in sliced(topics):
         here = ours.image.topic_by_name(topic.name)
         factor = max(context.live.file.default_replication_factor, min(topic.replication_factor, len(brokers)))
         for index in sliced_rows(range(len(topic.leaders))):
-            size, replicas = theirs.get(topic.leaders[index].node_id, {}).get((topic.name, index), 0), factor
-            if here is not None and (state := here.partition(index)) is not None:
+            size = theirs.get(topic.leaders[index].node_id, {}).get((topic.name, index), 0)
+            replicas = factor
+            state = None if here is None else here.partition(index)
+            if here is not None and state is not None:
+                # What is copied already needs no further space.
                 size -= ours.sizes.get(TopicIdPartition(here.topic_id, state.index), 0)
                 replicas = len(state.replicas)
             needed += max(0, size) * replicas

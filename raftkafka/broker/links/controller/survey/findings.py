@@ -30,7 +30,8 @@ class Findings:
         noun, name = next(iter(subject.items()), ("", ""))
         sentences = self._found.setdefault(kind, {})
         if not code and len(sentences) >= SENTENCES_MAX and (text, code, noun) not in sentences:
-            text, noun = "more findings of this kind are not shown", ""
+            text = "more findings of this kind are not shown"
+            noun = ""
         sentences.setdefault((text, code, noun), set()).add(name)
 
     def refused(self, topic: str, error: ApiError, right: str) -> None:
@@ -51,8 +52,8 @@ class Findings:
 
 
 def _rank(finding: LinkFinding) -> tuple[bool, int, str, str]:
-    place = _ORDER.index(finding.kind) if finding.kind in _ORDER else len(_ORDER)
-    return not finding.error_code, place, finding.kind, finding.message
+    position = _ORDER.index(finding.kind) if finding.kind in _ORDER else len(_ORDER)
+    return not finding.error_code, position, finding.kind, finding.message
 
 
 def _listed(noun: str, names: Collection[str]) -> str:
@@ -60,4 +61,5 @@ def _listed(noun: str, names: Collection[str]) -> str:
     limit = NAMES_SHOWN * (25 if noun == "user" else 1)
     shown = ", ".join([repr(each[:100]) for each in sorted(names)[:limit]])[:30_000]
     more = f" and {len(names) - limit} more" if len(names) > limit else ""
-    return f"{noun}{'s' * (len(names) > 1)} {shown}{more}"
+    plural = "s" if len(names) > 1 else ""
+    return f"{noun}{plural} {shown}{more}"

@@ -30,21 +30,23 @@ class Timed(NamedTuple):
     round_trip_s: float
 
 
-NO_GROUPS: Final = Timed(Reading({}, {}, {}, []), 0.0, 0.0)
+NO_GROUPS: Final = Timed(reading=Reading(groups={}, offsets={}, refusals={}, gaps=[]), seconds=0.0, round_trip_s=0.0)
 
 
 async def read(controller: LinkController) -> Timed:
-    """Raises ApiError."""
+    """Read the groups as a promotion would, and measure the time. Raises ApiError."""
     if not controller.link.settings.groups:
         return NO_GROUPS
-    now, remote = asyncio.get_running_loop().time, controller.remote
+    now = asyncio.get_running_loop().time
+    remote = controller.remote
     # A promotion has its connections already, so connecting does not count.
     cluster = await remote.metadata([])
     await asyncio.gather(*[remote.metadata([], node_id=each) for each in cluster.brokers])
     asked_at = now()
     await remote.metadata([])
     began = now()
-    return Timed(await controller.groups.read(cluster), now() - began, began - asked_at)
+    reading = await controller.groups.read(cluster)
+    return Timed(reading=reading, seconds=now() - began, round_trip_s=began - asked_at)
 
 
 def with_configs(reading: Reading) -> list[str]:
@@ -57,7 +59,7 @@ def count(reading: Reading, topics: Collection[str]) -> int:
 
 
 def examine(found: Findings, controller: LinkController, reading: Reading) -> None:
-    """May pause."""
+    """Note the groups whose offsets do not follow, or that cannot run here. May pause."""
     context = controller.context
     _unread(found, reading)
     for name in controller.selection.named_groups:
@@ -65,7 +67,8 @@ def examine(found: Findings, controller: LinkController, reading: Reading) -> No
             found.note("group", "does not exist at the source, or the link's user may not describe it", group=name)
     settings = context.live.file.groups
     for name, group in sliced(reading.groups.items()):
-        if (why := _why_not_served(group.kind, settings)) is not None:
+        why = _why_not_served(group.kind, settings)
+        if why is not None:
             found.note("group", why, group=name)
     most = settings.offset_metadata_max_bytes
     for name, offsets in sliced(reading.offsets.items()):
@@ -120,7 +123,8 @@ def _why_not_served(kind: str, settings: GroupSettings) -> str | None:
 
 
 def _offsets_topic(found: Findings, context: ControllerContext) -> None:
-    image, factor = context.store.image, context.live.file.groups.offsets_topic_replication_factor or 0
+    image = context.store.image
+    factor = context.live.file.groups.offsets_topic_replication_factor or 0
     if OFFSETS_TOPIC not in image.topic_ids and factor > len(available_brokers(image)):
         text = f"offsets.topic.replication.factor={factor} needs more brokers here, so no offsets can be stored"
         found.note("promotion", f"{text}, and a promotion waits for that")
@@ -129,7 +133,7 @@ def _offsets_topic(found: Findings, context: ControllerContext) -> None:
 def examine_configs(
     found: Findings, context: ControllerContext, configs: Mapping[str, Mapping[str, SourceConfig] | ApiError]
 ) -> None:
-    """May pause."""
+    """Note the configs of groups that do not follow. May pause."""
     for name, theirs in sliced(configs.items()):
         refusals: list[str] = []
         if not isinstance(theirs, ApiError):

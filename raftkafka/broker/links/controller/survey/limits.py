@@ -54,7 +54,7 @@ _MAXIMA: Final[Mapping[str, Mapping[str, str]]] = {
 
 
 async def read(node_id: int, controller: LinkController) -> _Configs:
-    """The configs of the broker at which the follower begins. Raises ApiError."""
+    """The configs of the broker at which `controller` begins. Raises ApiError."""
     [theirs] = (await controller.remote.source.configs(ResourceType.BROKER, [str(node_id)])).values()
     if isinstance(theirs, ApiError):
         raise theirs
@@ -72,33 +72,36 @@ def examine(found: Findings, context: ControllerContext, theirs: _Configs, *, ki
 
 
 def _numbers(theirs: _Configs, ours: Settings, kinds: Collection[str]) -> Iterator[tuple[str, object, str]]:
+    """The name, our value and the effect of each limit that is tighter here."""
     for kind in ("", *kinds):
         for name, effect in _MAXIMA.get(kind, {}).items():
             value = BY_NAME[name].value_in(ours) // (MINUTE_MS if name.endswith(".minutes") else 1)
             if number_of(theirs, name) > value:
                 yield name, value, effect
-    name, least = "group.min.session.timeout.ms", ours.groups.min_session_timeout_ms
+    name = "group.min.session.timeout.ms"
+    least = ours.groups.min_session_timeout_ms
     if name in theirs and number_of(theirs, name) < least:
         yield name, least, "a consumer with a shorter session.timeout.ms cannot join"
 
 
 def _switches(theirs: _Configs, ours: Settings, kinds: Collection[str]) -> Iterator[tuple[str, object, str]]:
-    guards = ours.authorizer
+    """The same for what the source allows and this cluster does not."""
+    authorizer = ours.authorizer
     for name, is_on, effect in (
         ("auto.create.topics.enable", ours.auto_create_topics_enable, "a client that relies on it finds no topic"),
         ("delete.topic.enable", ours.delete_topic_enable, "an application cannot delete its topics"),
         ("transaction.two.phase.commit.enable", False, "a producer that needs it cannot start"),
         (
             "allow.everyone.if.no.acl.found",
-            guards.allow_without_acls or not guards.enabled,
+            authorizer.allow_without_acls or not authorizer.enabled,
             "clients are refused where no ACL exists",
         ),
     ):
         if _text(theirs, name) == "true" and not is_on:
             yield name, "false", effect
     named = {each.strip() for each in (_text(theirs, "super.users") or "").split(";")} - {""}
-    if guards.enabled and not named <= set(guards.super_users):
-        yield "super.users", ";".join(guards.super_users) or "empty", "the others need ACLs here"
+    if authorizer.enabled and not named <= set(authorizer.super_users):
+        yield "super.users", ";".join(authorizer.super_users) or "empty", "the others need ACLs here"
     assignors = ours.groups.consumer.assignors
     listed = split_list(_text(theirs, "group.consumer.assignors") or "") if "consumer" in kinds else ()
     if any(not _has_assignor(each, assignors) for each in listed):

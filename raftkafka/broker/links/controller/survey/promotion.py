@@ -29,7 +29,7 @@ PAUSE_MAX_S: Final = 10.0
 QUIET_S: Final = 1.0
 """The default time for which the source must have rested."""
 ROUND_TRIPS: Final = 16
-"""The requests that an attempt sends one after another, besides those for groups, configs and rights."""
+"""The requests that an attempt sends one after another, besides those for groups, configs, ACLs and quotas."""
 TRANSACTION_S: Final = 2.0
 """A transaction that stays open for this long is reported."""
 POLL_S: Final = 0.2
@@ -38,7 +38,8 @@ _ADVICE: Final = "leave out unused groups with --exclude-groups"
 
 def examine_link(found: Findings, controller: LinkController) -> None:
     """The state of an existing link and its mirrors. May pause."""
-    image, link = controller.context.store.image, controller.link
+    image = controller.context.store.image
+    link = controller.link
     if not _exists(controller):
         return
     if link.state is LinkState.PAUSED:
@@ -53,7 +54,7 @@ def examine_link(found: Findings, controller: LinkController) -> None:
 
 
 def examine_standstills(found: Findings, running: LinkController) -> None:
-    """May pause."""
+    """Note the topics that do not catch up. May pause."""
     if running.link.state is LinkState.ACTIVE:
         reasons = standstills.by_topic(running.context.store.image, running.link, running.progress)
         for name, why in sliced(reasons.items()):
@@ -61,7 +62,8 @@ def examine_standstills(found: Findings, running: LinkController) -> None:
 
 
 def _obstacles(image: Image, topic: Topic) -> list[str]:
-    mirror, texts = topic.mirror, []
+    mirror = topic.mirror
+    texts = []
     assert mirror is not None
     if mirror.state is MirrorState.STOPPED:
         text = f"is stopped, because {mirror.reason}, so a promotion is refused; promote it by force, or delete it here"
@@ -90,27 +92,28 @@ async def examine_transactions(found: Findings, controller: LinkController, clus
     """Watch the transactions that are open in the topics of an existing link, until they end or TRANSACTION_S is over."""
     if not _exists(controller):
         return
-    source, now = controller.remote.source, asyncio.get_running_loop().time
-    places = await in_slices(partition_keys, await controller.mirrors(MirrorState.COPYING, MirrorState.PROMOTING))
-    ends = await source.offsets(cluster, places, LATEST)
-    stable = await source.offsets(cluster, places, LATEST, read_committed=True)
-    begins = {
-        place: first
-        for place, first in stable.items()
-        if isinstance(first, int) and isinstance(end := ends[place], int) and first < end
-    }
+    source = controller.remote.source
+    now = asyncio.get_running_loop().time
+    partitions = await in_slices(partition_keys, await controller.mirrors(MirrorState.COPYING, MirrorState.PROMOTING))
+    ends = await source.offsets(cluster, partitions, LATEST)
+    stable = await source.offsets(cluster, partitions, LATEST, read_committed=True)
+    begins = {}  # The first offset of the oldest open transaction, by partition.
+    for name, first in stable.items():
+        end = ends[name]
+        if isinstance(first, int) and isinstance(end, int) and first < end:
+            begins[name] = first
     deadline = now() + TRANSACTION_S
     while begins and now() < deadline:
         await sleep(POLL_S)
         stable = await source.offsets(cluster, begins, LATEST, read_committed=True)
-        begins = {place: first for place, first in begins.items() if stable[place] == first}
+        begins = {name: first for name, first in begins.items() if stable[name] == first}
     for topic, index in begins:
         text = "has an open transaction at the source, and a promotion waits for its end; abort it if it hangs"
         found.note("promotion", text, partition=f"{topic}-{index}")
 
 
 def examine_pace(found: Findings, *, groups_s: float, others_s: float, round_trip_s: float) -> None:
-    """An attempt reads the groups twice, and the configs and rights once."""
+    """An attempt reads the groups twice, and the configs, ACLs and quotas once."""
     attempt_s = 2 * groups_s + others_s + ROUND_TRIPS * round_trip_s
     if attempt_s > ANSWER_S:
         outcome = f"a promotion would need about {attempt_s:.0f} s, and cannot end within its {ANSWER_S:g} s"

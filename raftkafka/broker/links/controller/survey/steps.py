@@ -42,7 +42,7 @@ _T = TypeVar("_T")
 
 
 class Survey:
-    """One examination, with a follower that is not running."""
+    """One examination, with a `LinkController` that is not running."""
 
     def __init__(self, controller: LinkController) -> None:
         self._controller = controller
@@ -50,7 +50,7 @@ class Survey:
         self._now = asyncio.get_running_loop().time
         self._deadline = self._now() + STEPS_S
         self._others_s = 0.0
-        """How long the source has taken for its configs and rights."""
+        """How long the source has taken for its configs, ACLs and quotas."""
 
     async def reach(self) -> SourceCluster:
         """The metadata of the source. Raises ApiError if that is unusable or this cluster itself."""
@@ -67,14 +67,14 @@ class Survey:
         self, existing: list[str] | None = None, *, running: LinkController | None = None
     ) -> CheckLinkResponse:
         """A creation passes `existing`, which receives the selected topics that this cluster has too. `running` is the
-        follower of a link that exists. Raises ApiError.
+        controller of a link that exists. Raises ApiError.
         """
         cluster = await self.reach()
         selected = await in_slices(self._controller.topics.selected, cluster)
         if existing is not None:
             existing += [each.name for each in selected if each.name in self._controller.context.store.image.topic_ids]
         group_count = 0
-        await asyncio.gather(*[self._broker(cluster, each) for each in sorted(cluster.brokers)])
+        await asyncio.gather(*[self._try_broker(cluster, each) for each in sorted(cluster.brokers)])
         if not self._found:
             group_count = await self._examine(cluster, selected, groups_s=LONG_S if existing is None else USUAL_S)
         await in_slices(promotion.examine_link, self._found, self._controller)
@@ -88,7 +88,7 @@ class Survey:
             findings=self._found.listed(),
         )
 
-    async def _broker(self, cluster: SourceCluster, node_id: int) -> None:
+    async def _try_broker(self, cluster: SourceCluster, node_id: int) -> None:
         try:
             await self._controller.remote.metadata([], node_id=node_id)
         except ApiError as error:
@@ -97,51 +97,62 @@ class Survey:
             self._found.note("connection", text, error.code)
 
     async def _examine(self, cluster: SourceCluster, selected: list[SourceTopic], *, groups_s: float) -> int:
-        """Returns the number of groups with offsets in the selected topics."""
-        found, controller, first = self._found, self._controller, min(cluster.brokers)
-        context, names, brokers = controller.context, {each.name for each in selected}, cluster.brokers.values()
+        """Run the required steps beside the optional ones. Returns the number of groups with offsets in the selected topics."""
+        found = self._found
+        controller = self._controller
+        context = controller.context
+        names = {each.name for each in selected}
+        brokers = cluster.brokers.values()
+        first = min(cluster.brokers)
         optional = asyncio.gather(
-            self._apart(brokers, LONG_S, partial(self._timed, partial(configs.read, names))),
-            self._groups(brokers, groups_s),
-            self._apart(brokers, USUAL_S, partial(self._timed, lambda own: own.acls_and_quotas.findings())),
-            self._apart(brokers, USUAL_S, acls_and_quotas.read_users),
+            self._optional_step(brokers, LONG_S, partial(self._timed, partial(configs.read, names))),
+            self._examine_groups(brokers, groups_s),
+            self._optional_step(brokers, USUAL_S, partial(self._timed, lambda own: own.acls_and_quotas.findings())),
+            self._optional_step(brokers, USUAL_S, acls_and_quotas.read_users),
             # Only a broker itself describes its configs.
-            self._apart([cluster.brokers[first]], SHORT_S, partial(limits.read, first)),
-            self._apart(brokers, SHORT_S, disk_space.read),
+            self._optional_step([cluster.brokers[first]], SHORT_S, partial(limits.read, first)),
+            self._optional_step(brokers, SHORT_S, disk_space.read),
         )
         try:
-            await self._required(cluster, selected)
+            await self._required_steps(cluster, selected)
         except BaseException:
             optional.cancel()
             await asyncio.gather(optional, return_exceptions=True)
             raise
-        of_topics, (reading, seconds, round_trip_s), of_rights, users, settings, sizes = await optional
+
+        of_topics, (reading, seconds, round_trip_s), of_acls, users, settings, sizes = await optional
         tiered = await in_slices(configs.examine, found, context, selected, of_topics)
-        if not isinstance(sizes, ApiError):  # a tiered topic gives up its room when a disk fills
+        if not isinstance(sizes, ApiError):
+            # A tiered topic frees its local segments when a disk fills.
             await in_slices(
                 disk_space.examine, found, context, [each for each in selected if each.name not in tiered], *sizes
             )
-        await in_slices(acls_and_quotas.examine, found, controller, of_rights, users)
+        await in_slices(acls_and_quotas.examine, found, controller, of_acls, users)
         if not isinstance(settings, ApiError):
             limits.examine(found, context, settings, kinds={each.kind for each in reading.groups.values()})
         promotion.examine_pace(found, groups_s=seconds, others_s=self._others_s, round_trip_s=round_trip_s)
         return await in_slices(groups.count, reading, names)
 
-    async def _groups(self, brokers: Collection[tuple[str, int]], seconds: float) -> groups.Timed:
-        found, controller = self._found, self._controller
-        timed = await self._apart(brokers, seconds, groups.read)
+    async def _examine_groups(self, brokers: Collection[tuple[str, int]], seconds: float) -> groups.Timed:
+        found = self._found
+        controller = self._controller
+        timed = await self._optional_step(brokers, seconds, groups.read)
         if isinstance(timed, ApiError):
             promotion.without_groups(found, timed, waited_s=seconds)
             return groups.NO_GROUPS
         await in_slices(groups.examine, found, controller, timed.reading)
-        if names := groups.with_configs(timed.reading):
-            read = await self._apart(brokers, USUAL_S, lambda own: own.remote.source.configs(ResourceType.GROUP, names))
+        names = groups.with_configs(timed.reading)
+        if names:
+            read = await self._optional_step(
+                brokers, USUAL_S, lambda own: own.remote.source.configs(ResourceType.GROUP, names)
+            )
             of_groups = dict.fromkeys(names, read) if isinstance(read, ApiError) else read
             await in_slices(groups.examine_configs, found, controller.context, of_groups)
         return timed
 
-    async def _required(self, cluster: SourceCluster, selected: list[SourceTopic]) -> None:
-        found, controller = self._found, self._controller
+    async def _required_steps(self, cluster: SourceCluster, selected: list[SourceTopic]) -> None:
+        found = self._found
+        controller = self._controller
         await topics.examine(found, controller, cluster, selected)
         # A large or distant source must not prevent its link by a search that only informs.
         try:
@@ -163,10 +174,10 @@ class Survey:
     def _within(self, seconds: float) -> asyncio.Timeout:
         return asyncio.timeout_at(min(self._now() + seconds, self._deadline))
 
-    async def _apart(
+    async def _optional_step(
         self, brokers: Collection[tuple[str, int]], seconds: float, step: Callable[[LinkController], Awaitable[_T]]
     ) -> _T | ApiError:
-        """Run a step with a follower of its own, which begins at these brokers. Return its result or its failure."""
+        """Run a step with a controller of its own, which begins at these brokers. Return its result or its failure."""
         link = self._controller.link
         servers = ",".join([f"[{host}]:{port}" for host, port in brokers])
         own = LinkController(

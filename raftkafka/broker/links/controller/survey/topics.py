@@ -27,7 +27,7 @@ _NOWHERE: Final = 1 << 62
 async def examine(
     found: Findings, controller: LinkController, cluster: SourceCluster, topics: Sequence[SourceTopic]
 ) -> None:
-    """Raises ApiError."""
+    """Note the topics that are missing, conflict with one here, or cannot be read. Raises ApiError."""
     await _absent(found, controller, cluster, topics)
     context = controller.context
     image = context.store.image
@@ -37,7 +37,8 @@ async def examine(
 
     def compare() -> None:
         for theirs in sliced(new):
-            if why := decide.why_not_created(image, theirs.name, context.live.file.default_replication_factor):
+            why = decide.why_not_created(image, theirs.name, context.live.file.default_replication_factor)
+            if why:
                 found.note("topic", why.message, why.code, topic=theirs.name)
         for theirs in sliced(topics):
             if any(each.node_id not in cluster.brokers for each in theirs.leaders):
@@ -55,6 +56,7 @@ async def examine(
 async def _absent(
     found: Findings, controller: LinkController, cluster: SourceCluster, topics: Sequence[SourceTopic]
 ) -> None:
+    """Note what the operator may expect to follow, but the source does not list or the patterns leave out."""
     mirrors = {each.name: None for each in await controller.mirrors(MirrorState.COPYING)}
     absent = [each for each in dict.fromkeys(controller.selection.named_topics) | mirrors if each not in cluster.topics]
     for each in (await controller.remote.metadata(absent)).topics.values():
@@ -76,12 +78,16 @@ async def examine_formats(
     found: Findings, controller: LinkController, cluster: SourceCluster, topics: Sequence[SourceTopic]
 ) -> None:
     """Formats only rise, so the oldest batch of a log has its oldest format."""
-    places = [(each.name, index) for each in topics for index in range(len(each.leaders))]
-    starts = await controller.remote.source.offsets(cluster, places, EARLIEST)
-    places.sort(key=lambda each: each[1])  # one partition of each topic first
-    for at in range(0, len(places), SAMPLES_AT_ONCE):
-        some = places[at : at + SAMPLES_AT_ONCE]
-        wanted = {each: (start, SAMPLE_BYTES) for each in some if isinstance(start := starts[each], int)}
+    partitions = [(each.name, index) for each in topics for index in range(len(each.leaders))]
+    starts = await controller.remote.source.offsets(cluster, partitions, EARLIEST)
+    partitions.sort(key=lambda each: each[1])  # one partition of each topic first
+    for at in range(0, len(partitions), SAMPLES_AT_ONCE):
+        some = partitions[at : at + SAMPLES_AT_ONCE]
+        wanted = {}
+        for partition in some:
+            start = starts[partition]
+            if isinstance(start, int):
+                wanted[partition] = (start, SAMPLE_BYTES)
         for (name, _), first in (await controller.remote.source.first_batches(cluster, wanted)).items():
             if isinstance(first, tuple) and first.is_converted:
                 found.note("format", OLD_FORMAT, topic=name)

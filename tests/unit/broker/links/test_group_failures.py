@@ -7,7 +7,7 @@ import pytest
 
 from raftkafka.broker.links.controller.metadata.group_failures import (
     CAUSES_SHOWN,
-    PATIENCE_S,
+    LASTING_S,
     REFUSED_S,
     offsets_stay,
     sentences,
@@ -110,7 +110,7 @@ async def sides():
 
 
 async def test_a_healthy_link_has_nothing_to_say_and_copies_a_streams_group(sides):
-    assert await sides.round() == await sides.round(2 * PATIENCE_S) == await sides.link.follow_configs() == []
+    assert await sides.round() == await sides.round(2 * LASTING_S) == await sides.link.follow_configs() == []
     assert sides.link.notes == []
     assert sides.stored == {"audit": {0: 5}, "billing": {0: 5}}
 
@@ -133,7 +133,7 @@ async def test_one_large_group_is_spread_over_requests(sides):
 async def test_a_failure_that_lasts_becomes_a_problem_of_its_group_alone(sides, errors, answers, cause):
     await sides.round()
     sides.errors, sides.answers = errors, answers
-    assert await sides.round(offset=6) == await sides.round(PATIENCE_S - 1) == []
+    assert await sides.round(offset=6) == await sides.round(LASTING_S - 1) == []
     (problem,) = await sides.round(1)
     assert problem.startswith("the offsets of group 'audit' do not follow")
     assert problem.endswith(cause)
@@ -146,13 +146,13 @@ async def test_a_failure_that_lasts_becomes_a_problem_of_its_group_alone(sides, 
 async def test_a_success_in_between_restarts_the_patience(sides):
     for errors in ({"committed": E.NOT_COORDINATOR}, {}, {"committed": E.NOT_COORDINATOR}):
         sides.errors = errors
-        assert await sides.round(PATIENCE_S) == []
+        assert await sides.round(LASTING_S) == []
 
 
 async def test_a_request_that_never_arrives_is_named(sides):
     sides.is_silent = True
     await sides.round()
-    (problem,) = await sides.round(PATIENCE_S)
+    (problem,) = await sides.round(LASTING_S)
     assert "'audit', 'billing'" in problem
     assert "node 7 did not answer" in problem
 
@@ -162,13 +162,13 @@ async def test_a_group_whose_coordinator_is_away_is_named_although_no_broker_lis
     del sides.listed["audit"]
     sides.errors = {"coordinator": E.COORDINATOR_NOT_AVAILABLE}
     await sides.round()
-    assert await sides.round(PATIENCE_S) == [f"{offsets_stay(['audit'])}: the source answers COORDINATOR_NOT_AVAILABLE"]
+    assert await sides.round(LASTING_S) == [f"{offsets_stay(['audit'])}: the source answers COORDINATOR_NOT_AVAILABLE"]
 
 
 async def test_an_offsets_partition_without_a_leader_makes_the_list_incomplete(sides):
     sides.cluster.topics[OFFSETS_TOPIC] = SourceTopic(name=OFFSETS_TOPIC, leaders=(Leader(-1, 3),))
     await sides.round()
-    (problem,) = await sides.round(PATIENCE_S)
+    (problem,) = await sides.round(LASTING_S)
     assert f"{OFFSETS_TOPIC} has no leader" in problem
 
 
@@ -177,13 +177,13 @@ async def test_known_groups_advance_while_the_list_is_incomplete(sides):
     sides.errors = {("groups", 2): E.COORDINATOR_LOAD_IN_PROGRESS}
     assert await sides.round(offset=6) == []
     assert sides.stored["billing"] == {0: 6}
-    (problem,) = await sides.round(PATIENCE_S)
+    (problem,) = await sides.round(LASTING_S)
     assert "does not list all its groups" in problem
 
 
 async def test_a_group_with_members_here_is_a_note_for_as_long_as_it_has_them(sides):
     sides.answers = {"audit": E.NON_EMPTY_GROUP}
-    assert await sides.round() == await sides.round(PATIENCE_S) == []
+    assert await sides.round() == await sides.round(LASTING_S) == []
     (note,) = sides.link.notes
     assert "'audit': it has members here" in note
     sides.answers = {}
@@ -210,7 +210,7 @@ def test_sentences_are_bounded_in_number_and_length():
 @pytest.mark.parametrize("code", [E.UNSUPPORTED_VERSION, E.UNKNOWN_SERVER_ERROR, E.CLUSTER_AUTHORIZATION_FAILED])
 async def test_without_a_list_the_named_groups_follow(sides, code):
     sides.errors = {"groups": code}
-    assert await sides.round() == await sides.round(PATIENCE_S) == []
+    assert await sides.round() == await sides.round(LASTING_S) == []
     assert list(sides.stored) == ["audit"]
     verdict = await sides.verdict()
     assert not verdict.waits
@@ -245,7 +245,7 @@ async def test_a_request_that_has_worked_is_waited_for_even_after_a_change_of_th
     sides.link.succeed(before)
     sides.errors = {method: E.UNKNOWN_SERVER_ERROR}
     await sides.round()
-    assert await sides.round(10 * PATIENCE_S)
+    assert await sides.round(10 * LASTING_S)
     verdict = await sides.verdict()
     assert verdict.waits
     assert not verdict.notes
@@ -255,7 +255,7 @@ async def test_an_api_that_the_source_withdraws_is_given_up_after_a_while(sides)
     await sides.round()
     sides.errors = {"committed": E.UNSUPPORTED_VERSION}
     assert (await sides.verdict()).waits
-    sides.now += PATIENCE_S
+    sides.now += LASTING_S
     verdict = await sides.verdict()
     assert verdict.notes
     assert not verdict.waits
@@ -266,7 +266,7 @@ async def test_unread_configs_hold_up_a_promotion_and_become_a_problem(sides):
     sides.errors = {("configs", "audit"): E.REQUEST_TIMED_OUT}
     assert await sides.link.follow_configs() == []
     assert sides.link.of_configs.waits
-    sides.now += PATIENCE_S
+    sides.now += LASTING_S
     expected = "the configs of group 'audit' do not follow: the source answers REQUEST_TIMED_OUT"
     assert await sides.link.follow_configs() == [expected]
 
