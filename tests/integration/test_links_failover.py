@@ -133,7 +133,7 @@ async def test_a_promotion_names_the_topics_that_may_miss_tombstones(sites, forc
         mirror = replace(topic.mirror, misses_tombstones=True, epoch=topic.mirror.epoch + 1)
         return [SetMirror(topic_id=topic.topic_id, mirror=mirror)]
 
-    await running.node.parts.controller.service(Links)._site.commit(doubt)
+    await running.node.parts.controller.service(Links)._context.commit(doubt)
     notes = (await sites.promote(force=force)).notes
     assert [each for each in notes if "delete.retention.ms" in each] == [f"topic 't': {KEEPS_DELETED_KEYS}"]
 
