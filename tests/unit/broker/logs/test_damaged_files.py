@@ -9,8 +9,9 @@ from raftkafka.broker.logs import log_dirs
 from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.disk_room import DiskRoom
-from raftkafka.model.errors import CorruptionError, UnreadableError
+from raftkafka.model.errors import CorruptionError, DiskFullError, UnreadableError
 from raftkafka.storage.directory.folders import encode_partition_metadata
+from raftkafka.storage.directory.log_directory import LogDirectory
 from raftkafka.storage.journal.layout import JOURNAL_FILE
 from tests.unit.broker.logs.test_journal_writer import codes, segment_of
 from tests.unit.broker.logs.test_log_dirs import crash, reopened, start, stop
