@@ -83,10 +83,6 @@ def _rows(fate: Fate, scope: Scope, need: Need, *rows: _Row) -> Iterator[Securit
             )
 
 
-def _each(prefix: str, endings: str) -> str:
-    return " ".join([f"{prefix}.{each}" for each in endings.split()])
-
-
 # fmt: off
 _TABLE: Final = (
     *_rows(
@@ -128,8 +124,8 @@ _TABLE: Final = (
         ("sasl.oauthbearer.jwks.endpoint.refresh.ms", "3600000", "how long the issuer's keys are cached"),
         ("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", "100", "first delay after a failed attempt to fetch the keys"),
         ("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", "10000", "limit of that delay, which doubles"),
-        (_each("sasl.oauthbearer.expected", "audience! issuer!"), "", "required claim values"),
-        (_each("sasl.oauthbearer.allow.unverified", "audience issuer"), "", "without an expected value, `true` accepts any and `false` stops the start; unset accepts any, with a warning"),
+        ("sasl.oauthbearer.expected.audience! sasl.oauthbearer.expected.issuer!", "", "required claim values"),
+        ("sasl.oauthbearer.allow.unverified.audience sasl.oauthbearer.allow.unverified.issuer", "", "without an expected value, `true` accepts any and `false` stops the start; unset accepts any, with a warning"),
         ("sasl.oauthbearer.clock.skew.seconds!", "30", "allowed clock difference between issuer and broker"),
         ("sasl.oauthbearer.scope.claim.name", "scope", "claim that holds the scopes"),
         ("sasl.oauthbearer.sub.claim.name!", "sub", "claim that holds the user"),
@@ -145,7 +141,7 @@ _TABLE: Final = (
     *_rows(
         Fate.CHECKED, Scope.MECHANISM_ONLY, Need.SASL,
         ("sasl.server.callback.handler.class", "", "the mechanism's `PlainServerCallbackHandler`, `ScramServerCallbackHandler` or `OAuthBearerValidatorCallbackHandler`"),
-        (_each("sasl", "login.class login.callback.handler.class"), "", "Kafka's own classes"),
+        ("sasl.login.class sasl.login.callback.handler.class", "", "Kafka's own classes"),
     ),
     *_rows(Fate.CHECKED, Scope.LISTENER, Need.SASL, ("sasl.client.callback.handler.class", "", "Kafka's own classes")),
     *_rows(
@@ -157,26 +153,39 @@ _TABLE: Final = (
         Fate.IDLE, Scope.MECHANISM, Need.NOTHING,
         (
             " ".join((
-                _each("sasl.mechanism", "inter.broker.protocol controller.protocol"),
-                _each("sasl.login", "connect.timeout.ms read.timeout.ms retry.backoff.ms retry.backoff.max.ms"),
-                _each("sasl.login.refresh", "buffer.seconds min.period.seconds window.factor window.jitter"),
-                _each("sasl.oauthbearer", "token.endpoint.url scope client.credentials.client.id client.credentials.client.secret"),
-                _each("sasl.oauthbearer.assertion", "algorithm file template.file private.key.file private.key.passphrase"),
-                _each("sasl.oauthbearer.assertion.claim", "aud exp.seconds iss jti.include nbf.seconds sub"),
+                "sasl.mechanism.inter.broker.protocol sasl.mechanism.controller.protocol",
+                "sasl.login.connect.timeout.ms sasl.login.read.timeout.ms",
+                "sasl.login.retry.backoff.ms sasl.login.retry.backoff.max.ms",
+                "sasl.login.refresh.buffer.seconds sasl.login.refresh.min.period.seconds",
+                "sasl.login.refresh.window.factor sasl.login.refresh.window.jitter",
+                "sasl.oauthbearer.token.endpoint.url sasl.oauthbearer.scope",
+                "sasl.oauthbearer.client.credentials.client.id sasl.oauthbearer.client.credentials.client.secret",
+                "sasl.oauthbearer.assertion.algorithm sasl.oauthbearer.assertion.file",
+                "sasl.oauthbearer.assertion.template.file sasl.oauthbearer.assertion.private.key.file",
+                "sasl.oauthbearer.assertion.private.key.passphrase",
+                "sasl.oauthbearer.assertion.claim.aud sasl.oauthbearer.assertion.claim.exp.seconds",
+                "sasl.oauthbearer.assertion.claim.iss sasl.oauthbearer.assertion.claim.jti.include",
+                "sasl.oauthbearer.assertion.claim.nbf.seconds sasl.oauthbearer.assertion.claim.sub",
             )),
             "", "nodes log in to each other with the cluster secret",
         ),
         (
-            _each("sasl.kerberos", "kinit.cmd min.time.before.relogin principal.to.local.rules service.name ticket.renew.jitter ticket.renew.window.factor"),
+            "sasl.kerberos.kinit.cmd sasl.kerberos.min.time.before.relogin "
+            "sasl.kerberos.principal.to.local.rules sasl.kerberos.service.name "
+            "sasl.kerberos.ticket.renew.jitter sasl.kerberos.ticket.renew.window.factor",
             "", "only GSSAPI uses Kerberos, and enabling GSSAPI stops the start",
         ),
         (
-            _each("delegation.token", "secret.key master.key expiry.check.interval.ms expiry.time.ms max.lifetime.ms"),
+            "delegation.token.secret.key delegation.token.master.key "
+            "delegation.token.expiry.check.interval.ms delegation.token.expiry.time.ms "
+            "delegation.token.max.lifetime.ms",
             "", "there are no delegation tokens: none is issued, and none logs in",
         ),
         ("early.start.listeners", "", "all listeners open together"),
         (
-            _each("sasl", "mechanism mechanisms username password oauthbearer.header.urlencode") + " ssl.ca.location",
+            "sasl.mechanism sasl.mechanisms "
+            "sasl.username sasl.password "
+            "sasl.oauthbearer.header.urlencode ssl.ca.location",
             "", "this is a key of clients, which Kafka's brokers do not read either",
         ),
     ),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import fields, replace
 from operator import attrgetter
 from pathlib import Path
@@ -9,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from raftkafka.metadata.group_configs import GROUP_CONFIGS
-from raftkafka.model.settings import keys
+from raftkafka.model.settings import keys, security_keys
 from raftkafka.model.settings.kafka_keys import EXPLAINED, UNUSED, ZOOKEEPER_KEYS
 from raftkafka.model.settings.keys import BY_NAME, KEYS
 from raftkafka.model.settings.keys.key import Key
@@ -95,3 +96,8 @@ def test_defaults_pass_their_own_parser(key: Key) -> None:
 def test_a_search_for_the_name_of_a_key_finds_its_definition() -> None:
     source = "".join(path.read_text() for path in Path(keys.__file__).parent.glob("*.py"))
     assert [key.name for key in KEYS if f'"{key.name}"' not in source] == []
+
+
+def test_a_search_for_the_name_of_a_security_key_finds_its_definition() -> None:
+    words = set(re.findall(r"[\w.]+", Path(security_keys.__file__).read_text()))
+    assert security_keys.SECURITY_KEYS.keys() <= words
