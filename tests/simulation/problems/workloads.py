@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import ExitStack, suppress
 from random import Random
+from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
@@ -211,21 +212,18 @@ async def _reject_jobs(stage: Stage) -> None:
 # Links
 
 
-async def _link(stage: Stage) -> None:
+async def _link(stage: Stage, configs: Mapping[str, str] = MappingProxyType({})) -> None:
     source = stage.source
     source.boot(1)
     assert await source.until(source.ready, timeout_s=20)
     async with Admin(source.bootstrap, random=Random(4)) as admin:
-        await admin.create_topic("linked", num_partitions=1, configs={"min.insync.replicas": "1"})
+        await admin.create_topic("linked", num_partitions=1, configs={"min.insync.replicas": "1", **configs})
     await stage.write("linked", bootstrap=source.bootstrap)
     await stage.admin.create_link("east", LinkSettings(bootstrap_servers=source.bootstrap))
 
 
 async def _delete_at_a_tiered_link(stage: Stage) -> None:
-    await _link(stage)
-    await asyncio.sleep(10)
-    changes = [AlterableConfig(name=name, value=value) for name, value in _TIERED.items()]
-    await stage.admin.alter_configs({ConfigResource(ResourceType.TOPIC, "linked"): changes})
+    await _link(stage, {"remote.storage.enable": "true"})
     await stage.write("linked", records=10, bootstrap=stage.source.bootstrap)
     await asyncio.sleep(10)
     async with Admin(stage.source.bootstrap, random=Random(4)) as admin:
@@ -236,10 +234,13 @@ async def _delete_at_a_tiered_link(stage: Stage) -> None:
 
 
 def _with_store(stage: Stage) -> None:
-    bucket = Bucket(stage.world, Random(5))
-    for node in stage.nodes:
-        node.object_store = SimStore(bucket, node.host)
-    configure(stage.nodes, "object_store", url="file:///simulated", task_interval_ms=2_000, delete_delay_ms=40_000)
+    """Each cluster gets its own bucket."""
+    for world in (stage.world, stage.source):
+        nodes = world.nodes.values()
+        bucket = Bucket(world, Random(5))
+        for node in nodes:
+            node.object_store = SimStore(bucket, node.host)
+        configure(nodes, "object_store", url="file:///simulated", task_interval_ms=2_000, delete_delay_ms=40_000)
 
 
 def _with_backup(stage: Stage) -> None:
@@ -293,6 +294,7 @@ async def act(workload: Workload, stage: Stage) -> None:
 IDLE: Final = Workload(_wait)
 IDLE_CLUSTER: Final = Workload(_wait, nodes=3)
 FLUSHES: Final = Workload(_wait, set_up=_flush_periodically)
+RESTART: Final = Workload(_restart_controller)
 NEW_CONTROLLER: Final = Workload(_restart_controller, nodes=3)
 NEW_TOPIC: Final = Workload(_use_a_new_topic)
 REPLICATED_TOPIC: Final = Workload(_use_a_new_topic, nodes=3)
