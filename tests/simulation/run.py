@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from random import Random
 from typing import Any, NamedTuple, TypeVar
 
-from tests.simulation.checkers import catalogue
+from tests.simulation.checkers import catalogue, no_stall
 from tests.simulation.task_failures import noting_contained
 from tests.simulation.world import SimNode, World
 
@@ -145,6 +145,7 @@ class Run:
         """The features' constructors add to these. They are open during all phases."""
         self._invariants = scenario.invariants
         self._tasks: list[asyncio.Task[Any]] = []
+        self._stalls: list[str] = []
         self.features = [make(self) for make in scenario.features]
         if seed % 4 == 2:  # a journal of the default size never wraps in one run
             nodes = [node for world in (self.world, *self.world.neighbors) for node in world.nodes.values()]
@@ -174,7 +175,7 @@ class Run:
         tally = Tally(*map(sum, zip(own, *[each.tally() for each in self.features], strict=True)))
         return Outcome(
             seed=self.seed,
-            violations=violations + catalogue.violations(history, self._invariants),
+            violations=violations + self._stalls + catalogue.violations(history, self._invariants),
             hash=world.hash,
             story=world.story,
             faults=dict(sum([Counter(each.faults_injected) for each in (world, *world.neighbors)], Counter())),
@@ -198,6 +199,8 @@ class Run:
             if not task.cancel() and not task.cancelled() and task.exception() is not stuck:
                 task.result()
         await _take(self.features[::-1], "inspect")
+        if self.history.healed:
+            self._stalls = await no_stall.check(self.world)
 
 
 async def _take(features: list[Feature], *phases: str) -> None:

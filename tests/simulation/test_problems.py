@@ -16,6 +16,7 @@ from raftkafka.cli import cluster as command
 from raftkafka.client import Admin
 from raftkafka.model.errors import ApiError
 from raftkafka.model.risks import Risk, RiskKind
+from tests.simulation.checkers import no_stall
 from tests.simulation.problems import workloads
 from tests.simulation.problems.bug import Bug
 from tests.simulation.problems.table import CANNOT_HANG, IN_A_PROCESS, NOT_A_TASK, SIMULATED
@@ -127,6 +128,21 @@ def test_a_task_shows_in_the_status_until_it_recovers(kind: TaskKind, hangs: boo
 
     with bug.planted():
         play(stage, workload, story)
+
+
+def test_the_checker_of_all_scenarios_waits_for_a_young_stall() -> None:
+    stage = Stage(nodes=1)
+    bug = Bug(stage.world, TaskKind.RETENTION, hangs=True)
+
+    async def story() -> None:
+        assert await no_stall.check(stage.world) == []
+        bug.is_present = True
+        await asyncio.sleep(10)
+        (violation,) = await no_stall.check(stage.world)
+        assert violation.startswith("I17: retention stands still on node1")
+
+    with bug.planted():
+        play(stage, workloads.IDLE, story)
 
 
 def test_a_link_whose_source_is_dead_is_named_and_holds_no_rollout() -> None:
