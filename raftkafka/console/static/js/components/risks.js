@@ -27,8 +27,8 @@ function item(risk) {
     all: t("risks.nodes", { count: risk.waits_for.length, names: listed(risk.waits_for, "conjunction") }),
   };
   // The file of a refused renewal is valid, so it needs a restart and no correction.
-  const key = risk.kind === "renewal_refused" ? "risks.restart" : `remedy.${risk.action}`;
-  const remedy = t(key, values).split("`").map((part, at) => (at % 2 ? h("code", {}, part) : part));
+  const text = risk.kind === "renewal_refused" ? t("risks.restart", values) : t(`remedy.${risk.action}`, values);
+  const remedy = text.split("`").map((part, at) => (at % 2 ? h("code", {}, part) : part));
   return h("li", {}, pill(t(`severity.${risk.severity}`), color(risk)), h("div", {},
     h("b", {}, t(`risk.${risk.kind}`, values)),
     risk.partitions ? h("div", {}, affected(risk)) : null,
