@@ -19,7 +19,7 @@ from raftkafka import __version__
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.broker.jobs import background, runner
-from raftkafka.broker.jobs.problems import OF_NODE, Problems
+from raftkafka.broker.jobs.problems import OF_NODE, ProblemKey, Problems, Symptom
 from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
 from raftkafka.compiled.status import status as compiled_status
 from raftkafka.metadata.image import Image
@@ -109,6 +109,11 @@ class Node:
         """Count an unexpected exception in a background task, and fail if the task's unit is the node."""
         if self._parts is not None:
             self._parts.probe.task_failed(kind)
+            if kind is TaskKind.OTHER and error is not None:
+                # A callback or a foreign task has failed, so `background.report` has not seen the exception.
+                key = ProblemKey(kind, symptom=Symptom.EXCEPTION)
+                cause = f"a callback has failed with {type(error).__name__}; see the node's log"
+                self._parts.problems.note(key, cause, lasts_s=background.EXCEPTION_LASTS_S)
         if kind.unit is Unit.NODE:
             self.fail(InvariantViolationError(f"{kind} has stopped: {error!r}"))
 

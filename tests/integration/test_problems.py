@@ -10,6 +10,8 @@ from urllib.request import urlopen
 
 import pytest
 
+from raftkafka import testing
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.client import Producer
 from tests.integration.test_risks import rk
 from tests.simulation.problems.table import CANNOT_HANG, IN_A_PROCESS
@@ -98,3 +100,12 @@ async def test_a_task_that_a_request_starts_reports_to_its_node(new_cluster, tmp
     await eventually(shows, "the stall shows")
     bug.unlink()
     await writing
+
+
+async def test_an_exception_in_a_callback_shows_too():
+    async with testing.Cluster() as cluster:
+        [running] = cluster._of_nodes._running.values()
+        running.node.task_failed(TaskKind.OTHER, ZeroDivisionError("a secret"))
+        status = await rk("cluster status", cluster.bootstrap)
+    assert "a callback has failed with ZeroDivisionError" in status
+    assert "a secret" not in status

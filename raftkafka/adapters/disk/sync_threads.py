@@ -15,6 +15,7 @@ import contextlib
 import os
 import select
 from collections.abc import Callable, Generator, Sequence
+from contextvars import copy_context
 from functools import partial
 from typing import Any, Final, Protocol
 
@@ -151,7 +152,9 @@ class SyncThreads:
         """
         loop = asyncio.get_running_loop()
         work = ThreadWork(loop=loop)
-        self._pool.start(partial(_run, loop, call, lambda failure: _finish(work, failure or check(), done, then)))
+        # The callbacks may start tasks, which must belong to the caller's node and not to the thread's empty context.
+        finish = partial(copy_context().run, lambda failure: _finish(work, failure or check(), done, then))
+        self._pool.start(partial(_run, loop, call, finish))
         return work
 
     def close(self) -> None:

@@ -20,6 +20,7 @@ from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.commits import CommitPlan, refused_commit
+from raftkafka.metadata.decide import restoring_topics
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
@@ -209,7 +210,7 @@ def _size_of(group: OffsetFetchGroupResponse) -> int:
 def _awaits_offsets(image: Image, wanted: OffsetFetchGroup) -> bool:
     """Whether a restore has yet to store the offsets in one of the topics. A consumer would reset its position."""
     topics = filter(None, (image.topic_by_name(each.name) for each in sliced(wanted.topics or ())))
-    return any(it.mirror is not None and it.mirror.is_restoring and not it.mirror.epoch for it in topics)
+    return any(map(restoring_topics.awaits_group_offsets, topics))
 
 
 def _why_not(image: Image, topic: OffsetCommitTopic, each: OffsetCommitPartition) -> ErrorCode:
@@ -217,7 +218,7 @@ def _why_not(image: Image, topic: OffsetCommitTopic, each: OffsetCommitPartition
     if topic.topic_id != NO_TOPIC_ID and (known is None or known.topic_id != topic.topic_id):
         # The topic was deleted, even if a new one has its name.
         return ErrorCode.UNKNOWN_TOPIC_ID
-    if known is None or not 0 <= each.partition < len(known.partitions) or (known.mirror and known.mirror.is_restoring):
+    if known is None or not 0 <= each.partition < len(known.partitions) or restoring_topics.is_restoring(known):
         return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     return _NONE if each.committed_offset > NO_OFFSET else ErrorCode.INVALID_REQUEST
 

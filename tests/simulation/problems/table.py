@@ -52,7 +52,7 @@ IN_A_PROCESS: Final = (
 """A simulated node has no HTTP port and no process of its own. `tests/integration/test_problems.py` runs these."""
 
 NOT_A_TASK: Final = (TaskKind.OTHER,)
-"""This kind only labels the metric for the errors that asyncio itself reports."""
+"""This kind stands for the errors that asyncio itself reports. `tests/integration/test_problems.py` covers it."""
 
 _SYNCHRONOUS: Final = "it is a step that waits for nothing"
 CANNOT_HANG: Final = {

@@ -52,7 +52,8 @@ def test_clients_cannot_fill_the_table(table):
     assert len(table.current()) == EXPIRING_MAX
 
 
-def test_a_summary_is_bounded_and_counts_every_problem(table):
+def test_a_summary_is_bounded_and_counts_every_problem(table, caplog):
+    caplog.set_level("ERROR")  # pytest-xdist cannot send a captured line that is not UTF-8
     for number in range(100):
         table.note(KEY._replace(subject=f"t-{number}"), "\udcff" * 5_000 if number < 50 else f"cause {number}")
         table.time += 1
