@@ -68,6 +68,8 @@ class Restorer:
         """None until the logs are being filled."""
         self._needs_damaged_object = False
         """Whether the problem in the node's table is a missing or damaged object, which no retry repairs."""
+        self._is_last_step_failing = False
+        """Whether the problem comes from the last step. A retry that passes the earlier steps then does not end it."""
 
     def describe(self) -> DescribedRestore:
         """The progress and the current problem, for `rk backup status`."""
@@ -105,7 +107,8 @@ class Restorer:
         groups = await read_positions(reader, prefix, point, targets.new_ids)
         refused = await send_positions(self._context, groups)
         await self._commit(lambda image: restoring_topics.publish_group_offsets(image, targets.new_ids.values()))
-        runner.succeeded()  # Whatever an earlier attempt has met in these steps is over.
+        if not self._is_last_step_failing:
+            runner.succeeded()  # Whatever an earlier attempt has met in these steps is over.
 
         fills = Fills(self._context, reader, prefix=prefix, point=point, saved_partitions=targets.saved_partitions)
         self._fills = fills
@@ -116,13 +119,18 @@ class Restorer:
 
         restored_groups = {each.group_id for each in groups} - refused
         report = _final_report(self.restore.report, groups=len(restored_groups), refused_groups=refused)
-        await self._finish(point.image, fills, report)
+        try:
+            await self._finish(point.image, fills, report)
+        except ApiError:
+            self._is_last_step_failing = True
+            raise
 
     async def _create_topics(self, saved: Image) -> None:
         def lacks_a_topic() -> bool:
             return any(create_missing_topics(self._context, self._context.store.image, saved, self.restore))
 
         while await in_slices(lacks_a_topic):
+            self._is_last_step_failing = False  # A new topic must be filled, so the last step may be hours away.
             await self._commit(lambda image: create_missing_topics(self._context, image, saved, self.restore))
             await runner.pause(CREATION_PAUSE_S)
 
@@ -131,9 +139,10 @@ class Restorer:
         failure = fills.worst_failure()
         if failure is not None:
             self._needs_damaged_object = failure.is_damaged
+            self._is_last_step_failing = False
             runner.failed(failure.cause)
             runner.progressed()  # The problem says why nothing moves, so a stall would only repeat it.
-        elif self._problems.get(PROBLEM) is not None:
+        elif self._problems.get(PROBLEM) is not None and not self._is_last_step_failing:
             runner.succeeded()
 
     async def _finish(self, saved: Image, fills: Fills, report: RestoreReport) -> None:
