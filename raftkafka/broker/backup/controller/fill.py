@@ -13,6 +13,7 @@ from contextlib import aclosing
 from typing import Final, NamedTuple
 
 from raftkafka.broker.backup.controller.leader_requests import ask, by_leader, partition_name
+from raftkafka.broker.backup.downloads import AHEAD_BYTES
 from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs import runner
@@ -126,8 +127,12 @@ class Fills:
             jobs=tuple(jobs.values()),
             committing=tuple(self._point.committing),
         )
+        # The leader finishes the downloads that it has begun. It probably has the same rate limit as this node.
+        throttled_s = AHEAD_BYTES / self._context.live.log.remote_fetch_bytes_per_s
         try:
-            response = await ask(self._context, node_id, request, FillLogsResponse, purpose=FILLS)
+            response = await ask(
+                self._context, node_id, request, FillLogsResponse, purpose=FILLS, throttled_s=throttled_s
+            )
         except ApiError as error:
             response = FillLogsResponse(logs=(FilledLog(problem=error.message),) * len(jobs))
         await in_slices(self._take_reports, zip(jobs, response.logs, strict=True))

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
-from typing import Final, TypeVar
+from collections.abc import Collection, Iterable
+from typing import Any, Final, TypeVar
 
 from raftkafka.broker.controller.context import ControllerContext
+from raftkafka.broker.jobs import runner
 from raftkafka.broker.requests.services import Services
 from raftkafka.metadata.image import Image
 from raftkafka.model.api import Request
@@ -20,6 +21,8 @@ STEP_TIMEOUT_S: Final = 180.0
 """A step waits for a store, which may need several attempts."""
 JOBS_MAX: Final = 2_000
 """The most partitions in one request."""
+PROGRESS_S: Final = 5.0
+"""How often a wait for a throttled leader restarts the runner's alarm."""
 
 _T = TypeVar("_T")
 
@@ -32,8 +35,11 @@ async def ask(
     *,
     purpose: str,
     timeout_s: float = STEP_TIMEOUT_S,
+    throttled_s: float = 0.0,
 ) -> _T:
     """Send a request to a node, and return its response. Each `purpose` has its own connection.
+
+    `throttled_s` is how long the node's rate limit may hold the response back. That much of the wait is no stall.
 
     Raises ApiError with a text for the operator. The wait ends as soon as the node is fenced, because the timeout is long.
     """
@@ -46,7 +52,7 @@ async def ask(
     answer = asyncio.ensure_future(context.peers.request(node_id, request, timeout_s=timeout_s, purpose=purpose))
     gone = asyncio.ensure_future(context.store.wait_for(is_gone, timeout_s=timeout_s))
     try:
-        await asyncio.wait([answer, gone], return_when=asyncio.FIRST_COMPLETED)
+        await _wait_for_first([answer, gone], throttled_s=throttled_s)
         if not answer.done():
             raise PeerUnavailableError("no answer")
         response = answer.result()
@@ -60,6 +66,19 @@ async def ask(
         await asyncio.gather(answer, gone, return_exceptions=True)
     assert isinstance(response, response_class)
     return response
+
+
+async def _wait_for_first(futures: Collection[asyncio.Future[Any]], *, throttled_s: float) -> None:
+    """Wait until one of `futures` is done. The first `throttled_s` seconds count as progress of the current job.
+
+    `runner.idle` would not do, because the requests to several leaders run in child tasks.
+    """
+    for _ in range(int(throttled_s / PROGRESS_S)):
+        done, _ = await asyncio.wait(futures, timeout=PROGRESS_S, return_when=asyncio.FIRST_COMPLETED)
+        if done:
+            return
+        runner.progressed()
+    await asyncio.wait(futures, return_when=asyncio.FIRST_COMPLETED)
 
 
 async def confirm_leadership(services: Services) -> None:

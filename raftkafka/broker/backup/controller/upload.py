@@ -27,6 +27,8 @@ from raftkafka.storage.backup.trail import Trail
 ATTEMPTS: Final = 3
 """A partition is given up after so many failures, so that it does not hold up the others."""
 RETRY_S: Final = 0.2
+QUEUED_BYTES: Final = 128 << 20
+"""About the most that must pass a leader's rate limit before its step ends, including the uploads of tiered storage."""
 
 
 class Uploads:
@@ -87,8 +89,12 @@ class Uploads:
     async def _ask(self, node_id: NodeId, keys: Sequence[TopicIdPartition]) -> None:
         jobs = await in_slices(lambda: tuple([self._job(key) for key in sliced(keys)]))
         request = SaveLogs(broker_id=self._context.live.file.node_id, generation=self.generation, jobs=jobs)
+        # The leader probably has the same rate limit as this node.
+        throttled_s = QUEUED_BYTES / self._context.live.log.remote_copy_bytes_per_s
         try:
-            response = await ask(self._context, node_id, request, SaveLogsResponse, purpose=self._purpose)
+            response = await ask(
+                self._context, node_id, request, SaveLogsResponse, purpose=self._purpose, throttled_s=throttled_s
+            )
         except ApiError as error:
             response = SaveLogsResponse(problem=error.message)
         # A response without rows means that the node or the store has failed all jobs.
