@@ -63,7 +63,8 @@ class LeaderBalance(Service):
         check = partial(self.restore, self._settings.leader_imbalance_per_broker_percentage)
         await runner.pause(interval_s)
         # The outcome of a failed entry does not matter: the next check starts from the current image.
-        await runner.repeat(check, every_s=interval_s, on=(ApiError,), grace_s=interval_s)
+        # So a failure is a problem only if that check has had its time too.
+        await runner.repeat(check, every_s=interval_s, on=(ApiError,), grace_s=interval_s + runner.GRACE_S)
 
     async def restore(self, percentage: int = 0) -> None:
         """Return their preferred leaderships to the brokers that lack more than `percentage` of them.
