@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 from typing import Final
 
-from raftkafka.broker.transactions.hold import CommitHold
+from raftkafka.broker.transactions.backup_hold import CommitHold
 from raftkafka.cli.main import run
 
 HOLDS_FILE: Final = "holds.s"

@@ -65,7 +65,7 @@ from raftkafka.ports.object_store import ObjectStore
 
 if TYPE_CHECKING:
     from raftkafka.broker.object_store.service import StoreService
-    from raftkafka.broker.tiering.tiering import Tiering
+    from raftkafka.broker.tiering.service import Tiering
     from raftkafka.listeners.http.server import HttpServer
     from raftkafka.node.parts.registry import RegistryPart
 

@@ -145,7 +145,7 @@ async def main(directory: Path) -> None:
         await admin.create_acls([ACL])
         producers = [await transact(cluster.bootstrap, name) for name in TRANSACTIONS[:2]]
         await until_saved(admin)
-        patch("raftkafka.broker.transactions.marking.MarkerSender.end", never).start()
+        patch("raftkafka.broker.transactions.marker_writing.MarkerSender.end", never).start()
         producers += [await transact(cluster.bootstrap, name) for name in TRANSACTIONS[2:]]
         times["last"] = await until_saved(admin)
 

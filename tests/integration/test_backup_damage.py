@@ -6,7 +6,8 @@ from itertools import product
 
 import pytest
 
-from raftkafka.broker.backup.controller import point_chain, rounds
+from raftkafka.broker.backup.controller import backup_rounds as rounds
+from raftkafka.broker.backup.controller import point_chain
 from raftkafka.broker.backup.controller.damage_check import DamageCheck
 from raftkafka.broker.backup.leader import upload as saving
 from raftkafka.client import Admin, ApiError, ErrorCode, Producer, TopicPartition

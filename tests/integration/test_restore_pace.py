@@ -7,9 +7,9 @@ from collections import Counter
 
 import pytest
 
-from raftkafka.broker.backup.leader import fill as filling
+from raftkafka.broker.backup.leader import restore_fill as filling
 from raftkafka.broker.backup.leader import upload as saving
-from raftkafka.broker.backup.leader.log_fill import LogFill
+from raftkafka.broker.backup.leader.restored_log import LogFill
 from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.client import Admin, Producer
 from raftkafka.testing import Cluster

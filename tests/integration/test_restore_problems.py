@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from raftkafka.broker.backup.controller import restore as restoring
-from raftkafka.broker.backup.controller.fill import Fills
-from raftkafka.broker.backup.leader.log_fill import LogFill
+from raftkafka.broker.backup.controller.restore_fill import Fills
+from raftkafka.broker.backup.leader.restored_log import LogFill
 from raftkafka.broker.jobs import problems
 from raftkafka.broker.jobs.problems import Symptom, node_problems
 from raftkafka.client import Admin, Producer

@@ -21,7 +21,7 @@ from unittest.mock import patch
 from raftkafka.broker.coordinators.timers import Timers
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
-from raftkafka.broker.links.leader.copy import Copy
+from raftkafka.broker.links.leader.partition_copy import Copy
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.logs.log_remover import LogRemover
 from raftkafka.broker.replication.answers import Answers

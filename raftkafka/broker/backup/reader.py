@@ -40,8 +40,8 @@ class Catalog(NamedTuple):
     prefix: str
     ids: Sequence[PointId]
     """The restore points that the backup keeps, oldest first. The last ones may be damaged."""
-    newest: Point
-    """The newest readable restore point, without its trails."""
+    newest_readable: Point
+    """Damaged restore points may be newer. This one lacks its trails."""
 
 
 class BackupReader:
@@ -91,7 +91,7 @@ class BackupReader:
                 at -= 1
             else:
                 damaged = listed[at + 1 :]
-                return Catalog(prefix=prefix, ids=[*newest.kept, *damaged], newest=newest)
+                return Catalog(prefix=prefix, ids=[*newest.kept, *damaged], newest_readable=newest)
 
     async def point(self, prefix: str, point_id: PointId) -> Point:
         """Read a restore point with its ledger and its trails."""

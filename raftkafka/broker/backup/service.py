@@ -10,15 +10,15 @@ import asyncio
 from dataclasses import replace
 from typing import Any, Final, cast
 
+from raftkafka.broker.backup.controller.backup_rounds import Rounds
 from raftkafka.broker.backup.controller.list_backups import list_backups
 from raftkafka.broker.backup.controller.restore import Restorer, describe_stored
 from raftkafka.broker.backup.controller.restore_start import begin_restore
-from raftkafka.broker.backup.controller.rounds import Rounds
 from raftkafka.broker.backup.controller.verification import Verifications
 from raftkafka.broker.backup.leader.compaction_brake import Brakes
-from raftkafka.broker.backup.leader.cut import Cutter
-from raftkafka.broker.backup.leader.fill import fill_logs
+from raftkafka.broker.backup.leader.consistent_cut import Cutter
 from raftkafka.broker.backup.leader.group_offsets import store_positions
+from raftkafka.broker.backup.leader.restore_fill import fill_logs
 from raftkafka.broker.backup.leader.upload import Uploader
 from raftkafka.broker.backup.sources import BackupSources, OpenStore
 from raftkafka.broker.controller.context import ControllerContext

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from raftkafka.broker.controller.balancing_requests import UpkeepRequests
 from raftkafka.broker.controller.disk_watch import DiskWatch
+from raftkafka.broker.controller.replica_mover import Mover
 from raftkafka.broker.controller.service import Decided, Routes, Served, Service, Submit
-from raftkafka.broker.controller.upkeep import Mover
-from raftkafka.broker.controller.upkeep_requests import UpkeepRequests
 from raftkafka.broker.jobs.background import Tasks
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore

@@ -1,4 +1,4 @@
-"""What the controller's work for links needs of this cluster. Layer 3."""
+"""What the controller's services for links and the backup need of this cluster. Layer 3."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ Plan = Callable[[Image], Iterable[Command]]
 
 @frozen
 class ControllerContext:
-    """The parts of this node that links use. `create_offsets_topic` returns once it has tried."""
+    """The parts of this node that these services use. `create_offsets_topic` returns once it has tried."""
 
     store: MetadataStore
     live: LiveSettings

@@ -12,7 +12,7 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
-from raftkafka.broker.controller.inquiry import ask_replicas
+from raftkafka.broker.controller.replica_inquiry import ask_replicas
 from raftkafka.broker.controller.service import Decided, Routes, Service
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind

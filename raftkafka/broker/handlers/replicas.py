@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker.controller.inquiry import ask_replicas
+from raftkafka.broker.controller.replica_inquiry import ask_replicas
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api import replicas as api

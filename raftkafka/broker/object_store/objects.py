@@ -16,7 +16,7 @@ from typing import Final, NamedTuple, TypeVar
 
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.object_store.cache import SLOT_BYTES_MIN, Cache, Slot, loaded
-from raftkafka.broker.object_store.traffic import Traffic
+from raftkafka.broker.object_store.rate_limits import Traffic
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import Offset, TimestampMs, TopicIdPartition

@@ -21,7 +21,7 @@ from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.requests.services import Services
-from raftkafka.broker.tiering.leader_work import LeaderWork
+from raftkafka.broker.tiering.upload_scheduler import LeaderWork
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.log_dirs import DescribeLogDirs, DescribeLogDirsResponse
 from raftkafka.model.disk_room import DiskRoom

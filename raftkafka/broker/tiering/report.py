@@ -13,7 +13,7 @@ from typing import Final
 from raftkafka.broker.jobs.problems import Problem, Symptom, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.tiering.tiering import Tiering
+from raftkafka.broker.tiering.service import Tiering
 from raftkafka.model.api.tiers import DescribeTiersResponse, TieredPartition, TierProblem
 from raftkafka.model.ids import NodeId
 from raftkafka.model.slices import sliced

@@ -10,8 +10,8 @@ from raftkafka.broker.coordinators.shards import Shards
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.transactions.hold import CommitHold
-from raftkafka.broker.transactions.marking import MarkerSender, MarkerWriter
+from raftkafka.broker.transactions.backup_hold import CommitHold
+from raftkafka.broker.transactions.marker_writing import MarkerSender, MarkerWriter
 from raftkafka.broker.transactions.shard import TransactionShard
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.ids import ProducerId

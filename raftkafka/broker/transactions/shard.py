@@ -18,9 +18,9 @@ from typing import Final
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.transactions.deadlines import Deadlines
-from raftkafka.broker.transactions.hold import CommitHold
-from raftkafka.broker.transactions.marking import MarkerSender
+from raftkafka.broker.transactions.backup_hold import CommitHold
+from raftkafka.broker.transactions.deadline_timer import Deadlines
+from raftkafka.broker.transactions.marker_writing import MarkerSender
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import AddPartitionsToTxn, EndTxn
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -7,7 +7,7 @@ from typing import Final
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
-from raftkafka.broker.transactions.marking import MarkerSender
+from raftkafka.broker.transactions.marker_writing import MarkerSender
 from raftkafka.model.ids import LeaderEpoch, Offset, TimestampMs, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock

@@ -152,40 +152,46 @@ _TABLE: Final = (
     *_rows(
         Fate.IDLE, Scope.MECHANISM, Need.NOTHING,
         (
-            " ".join((
-                "sasl.mechanism.inter.broker.protocol sasl.mechanism.controller.protocol",
-                "sasl.login.connect.timeout.ms sasl.login.read.timeout.ms",
-                "sasl.login.retry.backoff.ms sasl.login.retry.backoff.max.ms",
-                "sasl.login.refresh.buffer.seconds sasl.login.refresh.min.period.seconds",
-                "sasl.login.refresh.window.factor sasl.login.refresh.window.jitter",
-                "sasl.oauthbearer.token.endpoint.url sasl.oauthbearer.scope",
-                "sasl.oauthbearer.client.credentials.client.id sasl.oauthbearer.client.credentials.client.secret",
-                "sasl.oauthbearer.assertion.algorithm sasl.oauthbearer.assertion.file",
-                "sasl.oauthbearer.assertion.template.file sasl.oauthbearer.assertion.private.key.file",
-                "sasl.oauthbearer.assertion.private.key.passphrase",
-                "sasl.oauthbearer.assertion.claim.aud sasl.oauthbearer.assertion.claim.exp.seconds",
-                "sasl.oauthbearer.assertion.claim.iss sasl.oauthbearer.assertion.claim.jti.include",
-                "sasl.oauthbearer.assertion.claim.nbf.seconds sasl.oauthbearer.assertion.claim.sub",
-            )),
+            (
+                "sasl.mechanism.inter.broker.protocol sasl.mechanism.controller.protocol "
+                "sasl.login.connect.timeout.ms sasl.login.read.timeout.ms "
+                "sasl.login.retry.backoff.ms sasl.login.retry.backoff.max.ms "
+                "sasl.login.refresh.buffer.seconds sasl.login.refresh.min.period.seconds "
+                "sasl.login.refresh.window.factor sasl.login.refresh.window.jitter "
+                "sasl.oauthbearer.token.endpoint.url sasl.oauthbearer.scope "
+                "sasl.oauthbearer.client.credentials.client.id sasl.oauthbearer.client.credentials.client.secret "
+                "sasl.oauthbearer.assertion.algorithm sasl.oauthbearer.assertion.file "
+                "sasl.oauthbearer.assertion.template.file sasl.oauthbearer.assertion.private.key.file "
+                "sasl.oauthbearer.assertion.private.key.passphrase "
+                "sasl.oauthbearer.assertion.claim.aud sasl.oauthbearer.assertion.claim.exp.seconds "
+                "sasl.oauthbearer.assertion.claim.iss sasl.oauthbearer.assertion.claim.jti.include "
+                "sasl.oauthbearer.assertion.claim.nbf.seconds sasl.oauthbearer.assertion.claim.sub"
+            ),
             "", "nodes log in to each other with the cluster secret",
         ),
         (
-            "sasl.kerberos.kinit.cmd sasl.kerberos.min.time.before.relogin "
-            "sasl.kerberos.principal.to.local.rules sasl.kerberos.service.name "
-            "sasl.kerberos.ticket.renew.jitter sasl.kerberos.ticket.renew.window.factor",
+            (
+                "sasl.kerberos.kinit.cmd sasl.kerberos.min.time.before.relogin "
+                "sasl.kerberos.principal.to.local.rules sasl.kerberos.service.name "
+                "sasl.kerberos.ticket.renew.jitter sasl.kerberos.ticket.renew.window.factor"
+            ),
             "", "only GSSAPI uses Kerberos, and enabling GSSAPI stops the start",
         ),
         (
-            "delegation.token.secret.key delegation.token.master.key "
-            "delegation.token.expiry.check.interval.ms delegation.token.expiry.time.ms "
-            "delegation.token.max.lifetime.ms",
+            (
+                "delegation.token.secret.key delegation.token.master.key "
+                "delegation.token.expiry.check.interval.ms delegation.token.expiry.time.ms "
+                "delegation.token.max.lifetime.ms"
+            ),
             "", "there are no delegation tokens: none is issued, and none logs in",
         ),
         ("early.start.listeners", "", "all listeners open together"),
         (
-            "sasl.mechanism sasl.mechanisms "
-            "sasl.username sasl.password "
-            "sasl.oauthbearer.header.urlencode ssl.ca.location",
+            (
+                "sasl.mechanism sasl.mechanisms "
+                "sasl.username sasl.password "
+                "sasl.oauthbearer.header.urlencode ssl.ca.location"
+            ),
             "", "this is a key of clients, which Kafka's brokers do not read either",
         ),
     ),

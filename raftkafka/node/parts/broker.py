@@ -30,7 +30,7 @@ from raftkafka.node.start_files import StartFiles
 
 if TYPE_CHECKING:
     from raftkafka.broker.object_store.service import StoreService
-    from raftkafka.broker.tiering.tiering import Tiering
+    from raftkafka.broker.tiering.service import Tiering
 
 
 @frozen

@@ -16,11 +16,11 @@ from raftkafka.broker.controller.leader_balance import LeaderBalance
 from raftkafka.broker.controller.leadership import Leadership
 from raftkafka.broker.controller.plain_changes import PlainChanges
 from raftkafka.broker.controller.queue import ControllerQueue
+from raftkafka.broker.controller.replica_mover import Mover
 from raftkafka.broker.controller.returning_voters import ReturningVoters
 from raftkafka.broker.controller.schemas_guard import SchemasProtection
 from raftkafka.broker.controller.successors import Successors
 from raftkafka.broker.controller.topic_changes import TopicChanges
-from raftkafka.broker.controller.upkeep import Mover
 from raftkafka.broker.controller.voter_changes import VoterChanges
 from raftkafka.broker.controller.zookeeper import ZooKeeperChanges
 from raftkafka.broker.metadata_store import MetadataStore

@@ -11,7 +11,7 @@ from raftkafka.adapters.stores.directory import DirectoryStore
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.object_store.service import StoreService
 from raftkafka.broker.requests.services import Services
-from raftkafka.broker.tiering.tiering import Tiering
+from raftkafka.broker.tiering.service import Tiering
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.values import ObjectStoreSettings
 from raftkafka.model.text_files import text_of

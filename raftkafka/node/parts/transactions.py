@@ -8,7 +8,7 @@ from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
-from raftkafka.broker.transactions.marking import MarkerWriter
+from raftkafka.broker.transactions.marker_writing import MarkerWriter
 from raftkafka.broker.transactions.statistics import CountingMarkerSender, TransactionStatisticsReader
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes

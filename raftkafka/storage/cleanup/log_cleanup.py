@@ -14,7 +14,7 @@ from raftkafka.model.errors import ApiError, DiskFullError
 from raftkafka.model.ids import Offset, TimestampMs
 from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.append.appender import Appender
-from raftkafka.storage.cleanup import retention, tiered
+from raftkafka.storage.cleanup import local_retention, retention
 from raftkafka.storage.cleanup.cleanable import Cleanable
 from raftkafka.storage.cleanup.cleaning_reader import Workers
 from raftkafka.storage.cleanup.compaction import Cleaned, Compactor
@@ -121,7 +121,7 @@ class LogCleanup:
                     lookup.between_reads(segment)
                     lookup.newest_is_true(segment)
         if self._state.config.is_tiered:
-            count, _ = tiered.removable(self._segments, self._state, now_ms=now_ms, most=most)
+            count, _ = local_retention.removable(self._segments, self._state, now_ms=now_ms, most=most)
             with suppress(LogChangedError, ApiError), self._reads.searching():
                 for segment in list(islice(self._segments, count)):
                     lookup.between_reads(segment)
@@ -140,7 +140,7 @@ class LogCleanup:
         if self.is_retention_put_off:
             return 0
         if config.is_tiered:
-            count, is_idle = tiered.removable(segments, self._state, now_ms=now_ms, most=most)
+            count, is_idle = local_retention.removable(segments, self._state, now_ms=now_ms, most=most)
             if is_idle:
                 self.close_active(at_least=1)
         else:
@@ -212,11 +212,11 @@ class LogCleanup:
                 self._segments.roll()
                 self._producers.take_snapshot(self._segments)
 
-    def unsent(self, *, stable: Offset, now_ms: TimestampMs) -> Iterator[tiered.Closed]:
-        return tiered.unsent(self._segments, self._state, stable=stable, now_ms=now_ms)
+    def unsent(self, *, stable: Offset, now_ms: TimestampMs) -> Iterator[local_retention.Closed]:
+        return local_retention.unsent(self._segments, self._state, stable=stable, now_ms=now_ms)
 
     def unsent_bytes(self) -> int:
-        return tiered.unsent_bytes(self._segments, self._state)
+        return local_retention.unsent_bytes(self._segments, self._state)
 
     def uploaded(self, *, at_least: int) -> tuple[Offset, int]:
         """The end and the size of the oldest uploaded segments that have so many bytes, or else of all."""

@@ -7,15 +7,15 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
+from raftkafka.broker.backup.controller.backup_rounds import Rounds
 from raftkafka.broker.backup.controller.live_objects import LiveObjects
-from raftkafka.broker.backup.controller.rounds import Rounds
 from raftkafka.broker.backup.controller.upload import Uploads
 from raftkafka.broker.backup.leader import upload as saving
 from raftkafka.broker.backup.leader.compaction_brake import Brake
-from raftkafka.broker.backup.leader.cut import Cutter
+from raftkafka.broker.backup.leader.consistent_cut import Cutter
 from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.transactions.hold import CommitHold
+from raftkafka.broker.transactions.backup_hold import CommitHold
 from raftkafka.model.ids import NO_EPOCH
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
 from tests.simulation.backup.scenario import SCENARIO

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.broker.links.controller.metadata.groups import Groups
-from raftkafka.broker.links.controller.promotion import verification
+from raftkafka.broker.links.controller.metadata.group_offsets import Groups
+from raftkafka.broker.links.controller.promotion import preconditions as verification
 from raftkafka.broker.links.controller.promotion.planned import PlannedPromotion
-from raftkafka.broker.links.leader.copy import Copy
-from raftkafka.broker.links.leader.gaps import Sightings
+from raftkafka.broker.links.leader.partition_copy import Copy
+from raftkafka.broker.links.leader.transactions_in_gaps import Sightings
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.api.links import MirrorState
 from raftkafka.record.header import iter_headers

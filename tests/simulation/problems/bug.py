@@ -9,7 +9,7 @@ from unittest.mock import patch
 
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.journal_writer import JournalWriter
-from raftkafka.broker.tiering import leader_work
+from raftkafka.broker.tiering import upload_scheduler as leader_work
 from raftkafka.ports.object_store import StoreError
 from tests.simulation.loop import OWNER, Incarnation
 from tests.simulation.task_failures import TaskFailures

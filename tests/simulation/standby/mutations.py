@@ -9,7 +9,7 @@ from typing import Any
 from raftkafka.broker.links.controller.metadata import acl_quota_messages
 from raftkafka.broker.links.controller.metadata.acls_and_quotas import AclsAndQuotas
 from raftkafka.broker.links.controller.status import standstills
-from raftkafka.broker.links.controller.status.progress import Progress
+from raftkafka.broker.links.controller.status.lag import Progress
 from raftkafka.metadata.applying import mirroring
 from raftkafka.metadata.decide import acls
 from raftkafka.model.source_rights import SourceAcls

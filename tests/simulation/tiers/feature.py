@@ -12,7 +12,7 @@ from unittest.mock import patch
 from raftkafka.broker.object_store import cache, objects, service
 from raftkafka.broker.object_store import ownership as owner
 from raftkafka.broker.partitions import head_rules
-from raftkafka.broker.tiering import upload
+from raftkafka.broker.tiering import segment_upload as upload
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.storage.append.truncation import LogTruncation
 from raftkafka.storage.tier import blocks

@@ -16,7 +16,7 @@ from raftkafka.model.errors import ApiError
 from raftkafka.ports.object_store import StoreError
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage.cleanup import tiered
+from raftkafka.storage.cleanup import local_retention as tiered
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.mutations import _replaced

@@ -13,7 +13,8 @@ from typing import Any
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.tiering import leader_work, upload
+from raftkafka.broker.tiering import segment_upload as upload
+from raftkafka.broker.tiering import upload_scheduler as leader_work
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.command_codec import decode
 from raftkafka.metadata.commands import AlterTopicConfigs, ChangeHead

@@ -31,7 +31,7 @@ from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.fetcher import Fetchers, LeaderFetcher
 from raftkafka.broker.replication.reconciler import Reconciler
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
-from raftkafka.broker.transactions.marking import MarkerSender, MarkerWriter
+from raftkafka.broker.transactions.marker_writing import MarkerSender, MarkerWriter
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.broker.turns import OF_LOOPS, Turns
 from raftkafka.metadata.command_codec import encode

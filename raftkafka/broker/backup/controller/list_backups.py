@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from raftkafka.broker.backup.controller.choosing import find_backups
+from raftkafka.broker.backup.controller.point_choice import find_backups
 from raftkafka.broker.backup.controller.restore_plan import size_of
 from raftkafka.broker.backup.reader import BackupReader, Catalog
 from raftkafka.broker.turns import in_slices
@@ -18,16 +18,16 @@ async def list_backups(reader: BackupReader, cluster: str) -> ListBackupsRespons
 
 
 async def _listed(reader: BackupReader, backup: Catalog) -> ListedBackup:
-    topics = await in_slices(restorable, backup.newest.image)
+    topics = await in_slices(restorable, backup.newest_readable.image)
     try:
-        newest = await reader.point(backup.prefix, backup.newest.id)
+        newest = await reader.point(backup.prefix, backup.newest_readable.id)
     except BadObjectError:
-        size_bytes = -1  # The older restore points may be sound, so the backup is still listed.
+        size_bytes = -1  # Its ledger is missing or damaged. Older restore points may be sound, so the backup is listed.
     else:
         size_bytes = await in_slices(size_of, newest, topics)
     return ListedBackup(
         prefix=backup.prefix,
-        cluster_id=backup.newest.image.cluster_id,
+        cluster_id=backup.newest_readable.image.cluster_id,
         topics=len(topics),
         size_bytes=size_bytes,
         points=tuple([ListedPoint(time_ms=each.time_ms, is_complete=each.is_complete) for each in backup.ids]),

@@ -14,7 +14,7 @@ import logging
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from raftkafka.broker.backup.controller.cut import Cut
+from raftkafka.broker.backup.controller.consistent_cut import Cut
 from raftkafka.broker.backup.controller.leader_requests import confirm_leadership
 from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.controller.context import ControllerContext
@@ -28,7 +28,7 @@ from raftkafka.model.backup import Saved
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicId
 from raftkafka.ports.object_store import BadObjectError
-from raftkafka.storage.backup import names, points, thinning
+from raftkafka.storage.backup import names, point_expiry, points
 from raftkafka.storage.backup.names import PointId
 from raftkafka.storage.backup.points import Departed, Ledger, Point, Trails
 from raftkafka.storage.tier import formats
@@ -88,7 +88,7 @@ class PointChain:
 
     async def _load_newest(self, prefix: str, valid: Sequence[PointId], saved: Saved) -> Trails:
         catalog = await self._reader.catalog(prefix, valid)
-        readable = catalog.newest
+        readable = catalog.newest_readable
         # If the last restore points cannot be read, they stay all the same, and those that they have dropped may be gone.
         existing = sorted(set(catalog.ids) & set(valid))
         one_for_each_number = {each.number: each for each in existing}
@@ -120,7 +120,7 @@ class PointChain:
         point_id = PointId(number=number, time_ms=cut.time_ms, token=token, is_complete=is_complete)
         departed: Mapping[TopicId, Departed] = {}
         if self.newest is not None:
-            departed = await in_slices(thinning.departed_after, self.newest, cut.image)
+            departed = await in_slices(point_expiry.departed_after, self.newest, cut.image)
         point = Point(
             floor=number + 1 if merge_generation is None else merge_generation,
             kept=self._kept_with(point_id, departed),
@@ -149,7 +149,7 @@ class PointChain:
         """The restore points that stay once `new` is written."""
         earlier = () if self.newest is None else self.newest.kept
         retention_ms = self._context.live.file.object_store.backup_retention_ms
-        return thinning.thinned([*earlier, new], departed, retention_ms=retention_ms, in_use=self._being_restored())
+        return point_expiry.thinned([*earlier, new], departed, retention_ms=retention_ms, in_use=self._being_restored())
 
     def _being_restored(self) -> PointId | None:
         running = self._context.store.image.backup.running

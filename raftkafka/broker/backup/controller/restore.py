@@ -1,7 +1,7 @@
 """Carries out the restore that the metadata calls running, in four steps:
 
 1. Create its topics, closed to clients.
-2. Give the group coordinators the saved offsets of the groups.
+2. Give the group coordinators the saved offsets of the groups, and then let consumers fetch them.
 3. Have the leaders fill the logs from the backup.
 4. Add the missing users, ACLs and configs, and open all topics together.
 
@@ -16,9 +16,9 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from raftkafka.broker.backup.controller.choosing import NAMES_MAX
-from raftkafka.broker.backup.controller.fill import Fills
 from raftkafka.broker.backup.controller.group_offsets import read_positions, send_positions
+from raftkafka.broker.backup.controller.point_choice import NAMES_MAX
+from raftkafka.broker.backup.controller.restore_fill import Fills
 from raftkafka.broker.backup.controller.restore_start import create_missing_topics, point_of
 from raftkafka.broker.backup.sources import BackupSources
 from raftkafka.broker.controller.context import ControllerContext, Plan

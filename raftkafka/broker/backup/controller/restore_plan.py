@@ -1,7 +1,8 @@
 """Plans a restore: finds the restore point for a request, and says what a restore of it would bring back.
 
 Layer 3, on the controller. Planning changes nothing. The plan's notes tell the operator where the result will differ from
-the saved cluster, or from what the request may have meant.
+the saved cluster, or from what the request may have meant. A restore never cuts by the timestamps of records:
+`point_choice` takes a restore point by its time, and `consistent_cut` fixed that point's ends when it was saved.
 """
 
 from __future__ import annotations
@@ -9,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
-from raftkafka.broker.backup.controller import choosing
-from raftkafka.broker.backup.controller.choosing import NAMES_MAX, time_of
+from raftkafka.broker.backup.controller import point_choice
+from raftkafka.broker.backup.controller.point_choice import NAMES_MAX, time_of
 from raftkafka.broker.backup.reader import BackupReader, Catalog
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.turns import in_slices
@@ -39,9 +40,9 @@ class RestorePlan(NamedTuple):
 
 async def plan_restore(context: ControllerContext, reader: BackupReader, request: RestoreBackup) -> RestorePlan:
     """Raises StoreError, or ApiError with one line for the operator."""
-    backups = await choosing.find_backups(reader, request.source.cluster)
+    backups = await point_choice.find_backups(reader, request.source.cluster)
     backup = await in_slices(_choose_backup, backups, context.store.image, request)
-    point_id = choosing.choose_point(backup.ids, request.at_ms, allows_partial=request.allows_partial)
+    point_id = point_choice.choose_point(backup.ids, request.at_ms, allows_partial=request.allows_partial)
     point = await reader.point(backup.prefix, point_id)
 
     notes: list[str] = []
@@ -63,12 +64,12 @@ def size_of(point: Point, topics: Sequence[Topic]) -> int:
 def _choose_backup(backups: Sequence[Catalog], image: Image, request: RestoreBackup) -> Catalog:
     own_prefix = image.claim.prefix
     if request.topic:
-        return choosing.backup_for_topic(backups, request.topic, own_prefix=own_prefix, at_ms=request.at_ms)
-    return choosing.backup_for_cluster(backups, own_prefix=own_prefix, at_ms=request.at_ms)
+        return point_choice.backup_for_topic(backups, request.topic, own_prefix=own_prefix, at_ms=request.at_ms)
+    return point_choice.backup_for_cluster(backups, own_prefix=own_prefix, at_ms=request.at_ms)
 
 
 def _hint_at_partial_point(backup: Catalog, chosen: PointId, at_ms: int) -> str | None:
-    newest = choosing.choose_point(backup.ids, at_ms, allows_partial=True)
+    newest = point_choice.choose_point(backup.ids, at_ms, allows_partial=True)
     if newest == chosen:
         return None
     return f"a partial point from {time_of(newest)} is newer; --partial accepts it"
@@ -104,7 +105,7 @@ async def _point_with_topic(
 
 def _points_before_deletions(backup: Catalog, chosen: Point, request: RestoreBackup) -> list[PointId]:
     """For each topic of the requested name that was deleted before `chosen`, its last usable restore point. Oldest first."""
-    usable = choosing.usable_points(backup.ids, allows_partial=request.allows_partial)
+    usable = point_choice.usable_points(backup.ids, allows_partial=request.allows_partial)
     found = set()
     for deleted in chosen.departed.values():
         if deleted.name == request.topic:

@@ -10,9 +10,9 @@ import asyncio
 from functools import partial
 from typing import Final, NamedTuple
 
-from raftkafka.broker.backup.controller import choosing
+from raftkafka.broker.backup.controller import point_choice
+from raftkafka.broker.backup.controller.backup_rounds import Rounds
 from raftkafka.broker.backup.controller.damage_check import DamageCheck, Findings
-from raftkafka.broker.backup.controller.rounds import Rounds
 from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.backup.sources import BackupSources
 from raftkafka.broker.controller.context import ControllerContext
@@ -64,16 +64,16 @@ class _Verification:
     async def _check(self, reader: BackupReader) -> str:
         """Check all restore points, or those from the request's time back to a sound one. Return the backup's prefix."""
         at_ms = self._request.at_ms
-        backups = await choosing.find_backups(reader, self._request.source.cluster)
+        backups = await point_choice.find_backups(reader, self._request.source.cluster)
         own_prefix = self._context.store.image.claim.prefix
-        backup = await in_slices(choosing.backup_for_verification, backups, own_prefix=own_prefix, at_ms=at_ms)
-        self._cluster_id = backup.newest.image.cluster_id
+        backup = await in_slices(point_choice.backup_for_verification, backups, own_prefix=own_prefix, at_ms=at_ms)
+        self._cluster_id = backup.newest_readable.image.cluster_id
 
         if at_ms < 0:
             newest = backup.ids[-1]
             self._expected_points = len(backup.ids)
         else:
-            newest = choosing.choose_point(backup.ids, at_ms)
+            newest = point_choice.choose_point(backup.ids, at_ms)
             self._expected_points = 1
         ids = [each for each in backup.ids if each <= newest]
         await DamageCheck(reader, backup.prefix, self._findings).run(ids, until_sound=at_ms >= 0)
@@ -81,7 +81,7 @@ class _Verification:
 
     async def _forgive_dropped_points(self, reader: BackupReader, prefix: str) -> None:
         """The objects of a restore point that the backup has dropped during the check are rightly missing."""
-        backups = await choosing.find_backups(reader, prefix)
+        backups = await point_choice.find_backups(reader, prefix)
         kept = set(backups[0].ids)
         findings = self._findings
         findings.damage = {point: damage for point, damage in findings.damage.items() if point in kept or not damage}

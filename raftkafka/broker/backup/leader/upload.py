@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 from crc32c import crc32c
 
 from raftkafka.broker.backup.leader.compaction_brake import Brakes
-from raftkafka.broker.object_store.puts import Puts
+from raftkafka.broker.object_store.parallel_puts import Puts
 from raftkafka.broker.object_store.service import StoreService
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.requests.services import Services

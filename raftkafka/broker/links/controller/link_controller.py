@@ -12,16 +12,16 @@ from typing import Final
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs.background import Tasks
-from raftkafka.broker.links.controller.duty import Duty, Round
 from raftkafka.broker.links.controller.metadata.acls_and_quotas import AclsAndQuotas
-from raftkafka.broker.links.controller.metadata.groups import Groups
+from raftkafka.broker.links.controller.metadata.group_offsets import Groups
+from raftkafka.broker.links.controller.metadata.topic_creation import Topics
 from raftkafka.broker.links.controller.metadata.topic_stopper import TopicStopper
-from raftkafka.broker.links.controller.metadata.topics import Topics
+from raftkafka.broker.links.controller.periodic_duty import Duty, Round
 from raftkafka.broker.links.controller.selection import Selection
+from raftkafka.broker.links.controller.status.lag import Progress
 from raftkafka.broker.links.controller.status.link_watch import LinkWatch
-from raftkafka.broker.links.controller.status.progress import Progress
 from raftkafka.broker.links.controller.summaries import named
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import Command
 from raftkafka.metadata.decide import links as decide

@@ -12,7 +12,7 @@ from typing import Final
 
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.links.leader.copy import Copy
+from raftkafka.broker.links.leader.partition_copy import Copy
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.source import Received, TopicPartitionTuple
 from raftkafka.replica.read_size import ReadSize

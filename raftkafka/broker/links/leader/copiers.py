@@ -11,13 +11,13 @@ from contextlib import suppress
 
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.links.leader.completeness import Completeness
-from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.links.leader.link_copier import LinkCopier
 from raftkafka.broker.links.leader.log_ends import LogEnd, log_ends
+from raftkafka.broker.links.leader.missed_tombstones import Completeness
+from raftkafka.broker.links.leader.partition_copy import Copy
 from raftkafka.broker.links.leader.quiet_copies import QuietCopies
 from raftkafka.broker.links.leader.standstill import FEW_REPLICAS
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable

@@ -20,8 +20,8 @@ from contextlib import closing
 from typing import Final
 
 from raftkafka.broker.jobs import runner
-from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.links.leader.log_ends import log_ends
+from raftkafka.broker.links.leader.partition_copy import Copy
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.api.offsets import LATEST

@@ -22,7 +22,7 @@ from raftkafka.broker.links.leader.broker_copies import (
     is_behind,
     within_throttle,
 )
-from raftkafka.broker.links.leader.copy import Copy
+from raftkafka.broker.links.leader.partition_copy import Copy
 from raftkafka.broker.links.leader.serving_order import ServingOrder
 from raftkafka.broker.links.leader.stragglers import STARVED, Stragglers
 from raftkafka.broker.turns import in_slices

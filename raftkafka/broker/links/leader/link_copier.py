@@ -17,11 +17,11 @@ from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.background import Tasks
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.links.leader.broker_copies import Pace
-from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.links.leader.fetcher import SourceFetcher
 from raftkafka.broker.links.leader.log_ends import LogEnd, log_ends
+from raftkafka.broker.links.leader.partition_copy import Copy
 from raftkafka.broker.links.leader.standstill import NAMED_AFTER_S, TURN_MAX_S, Standstill, reason
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.broker.replication.log_starts import LogStarts, SaveStarts
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.offsets import EARLIEST

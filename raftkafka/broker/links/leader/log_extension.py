@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from raftkafka.broker.links.leader.gaps import before_gap, first_offsets, is_emptied_marker
 from raftkafka.broker.links.leader.lost_markers import LostMarkers
+from raftkafka.broker.links.leader.transactions_in_gaps import before_gap, first_offsets, is_emptied_marker
 from raftkafka.model.slices import pause
 from raftkafka.record.copying import SPAN_MAX, filler
 from raftkafka.record.header import read_header

@@ -1,10 +1,15 @@
-"""Aborts the open transactions of a copy whose markers the source no longer has. Layer 3. `gaps` says why that is safe."""
+"""Aborts the open transactions of a copy whose markers the source no longer has. Layer 3. `transactions_in_gaps` says why that is safe."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
 
-from raftkafka.broker.links.leader.gaps import Search, Sightings, first_offsets, producers_with_tombstones
+from raftkafka.broker.links.leader.transactions_in_gaps import (
+    Search,
+    Sightings,
+    first_offsets,
+    producers_with_tombstones,
+)
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.slices import sliced
 from raftkafka.record.header import BatchHeader

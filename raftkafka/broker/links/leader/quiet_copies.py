@@ -16,9 +16,9 @@ from typing import Final, NamedTuple
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.background import Tasks
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.links.leader.end_gap import EndGap, NoProofError
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.leader.partition_copy import Copy
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.backoff import Backoff

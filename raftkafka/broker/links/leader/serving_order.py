@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.broker.links.leader.copy import Copy
+from raftkafka.broker.links.leader.partition_copy import Copy
 
 WAIT_MIN_S: Final = 1.0
 """A batch that does not fit into the rest of one response comes first in a later one."""

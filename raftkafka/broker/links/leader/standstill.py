@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from raftkafka.broker.links.leader.broker_copies import DISK_FULL, Pace, is_behind
-from raftkafka.broker.links.leader.copy import Copy
+from raftkafka.broker.links.leader.partition_copy import Copy
 
 NAMED_AFTER_S: Final = 12.0
 """Longer than the window of Kafka's quotas."""

@@ -15,7 +15,7 @@ from typing import Final
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.links.leader.broker_copies import HUNG_S, WAIT_S, BrokerCopies, is_behind, within_throttle
-from raftkafka.broker.links.leader.copy import Copy
+from raftkafka.broker.links.leader.partition_copy import Copy
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError

@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftkafka.broker.backup.controller.merge import AGE_S, extents_to_rewrite
+from raftkafka.broker.backup.controller.extent_merge import AGE_S, extents_to_rewrite
 from raftkafka.model.api.backup_steps import CutLog
 from raftkafka.storage.backup.trail import OWN_BYTES, Trail
 from tests.unit.storage.backup.trails import row

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from raftkafka.broker.backup.controller.fill import Fills
+from raftkafka.broker.backup.controller.restore_fill import Fills
 from raftkafka.broker.backup.controller.upload import Uploads
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.problems import STALL_S, Symptom, node_problems

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.links.leader.copy import Copy
-from raftkafka.broker.links.leader.gaps import first_offsets
 from raftkafka.broker.links.leader.log_ends import log_ends
+from raftkafka.broker.links.leader.partition_copy import Copy
+from raftkafka.broker.links.leader.transactions_in_gaps import first_offsets
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.source import Received

@@ -12,7 +12,7 @@ from raftkafka.broker.links.controller.metadata.group_failures import (
     offsets_stay,
     sentences,
 )
-from raftkafka.broker.links.controller.metadata.groups import Groups
+from raftkafka.broker.links.controller.metadata.group_offsets import Groups
 from raftkafka.broker.links.controller.metadata.offset_sending import REQUEST_BYTES
 from raftkafka.broker.links.controller.selection import Selection
 from raftkafka.model.api.links import LinkSettings

@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from raftkafka.broker.links.controller.metadata.groups import RESEND_S, Groups, Reading
+from raftkafka.broker.links.controller.metadata.group_offsets import RESEND_S, Groups, Reading
 from raftkafka.model.api.mirrors import CopyOffsetsResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.topics import OFFSETS_TOPIC

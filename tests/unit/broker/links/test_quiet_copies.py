@@ -8,9 +8,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.links.leader.completeness import Completeness
-from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.links.leader.log_ends import log_ends
+from raftkafka.broker.links.leader.missed_tombstones import Completeness
+from raftkafka.broker.links.leader.partition_copy import Copy
 from raftkafka.broker.links.leader.quiet_copies import QuietCopies
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.api.offsets import LATEST

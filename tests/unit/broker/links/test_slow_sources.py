@@ -10,8 +10,8 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.broker.links.leader import standstill, stragglers
-from raftkafka.broker.links.leader.copy import Copy
 from raftkafka.broker.links.leader.link_copier import LinkCopier
+from raftkafka.broker.links.leader.partition_copy import Copy
 from raftkafka.broker.replication.progress import on_replica_fetch
 from raftkafka.client.source.connection import Options
 from raftkafka.client.source.fetching import SessionStream

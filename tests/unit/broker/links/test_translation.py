@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.broker.links.controller.metadata.configs import mirrored_configs
+from raftkafka.broker.links.controller.metadata.config_translation import mirrored_configs
 from raftkafka.broker.links.controller.selection import Selection
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.settings.values import LogSettings

@@ -52,7 +52,7 @@ class Controller:
 @pytest.fixture
 async def controller(monkeypatch):
     """Its partition has a page of two chunks, a third chunk, and two outdated manifests."""
-    monkeypatch.setattr("raftkafka.broker.tiering.upload.PAGE_SEGMENTS", 2)
+    monkeypatch.setattr("raftkafka.broker.tiering.segment_upload.PAGE_SEGMENTS", 2)
     async with uploaded() as tier:
         for time_ms in range(3):
             tier.append(time_ms)

@@ -39,7 +39,7 @@ def small_objects():
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("raftkafka.storage.tier.blocks.BLOCK_BYTES", 300)
         patch.setattr("raftkafka.storage.tier.blocks.PART_BYTES", 700)
-        patch.setattr("raftkafka.broker.tiering.upload.PAGE_SEGMENTS", 2)
+        patch.setattr("raftkafka.broker.tiering.segment_upload.PAGE_SEGMENTS", 2)
         yield
 
 

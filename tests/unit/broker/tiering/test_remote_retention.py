@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftkafka.broker.tiering.retention import retained_from
+from raftkafka.broker.tiering.remote_retention import retained_from
 from tests.unit.broker.tiering.uploaded import uploaded
 
 BATCH_BYTES = 79
@@ -25,7 +25,7 @@ BATCH_BYTES = 79
     ],
 )
 async def test_the_start_of_three_chunks_and_three_local_segments(config, start, monkeypatch):
-    monkeypatch.setattr("raftkafka.broker.tiering.upload.PAGE_SEGMENTS", 2)
+    monkeypatch.setattr("raftkafka.broker.tiering.segment_upload.PAGE_SEGMENTS", 2)
     async with uploaded(**config) as tier:
         for count, time_ms in enumerate((10, 35, 20, 40, 50, 60)):
             tier.roll()

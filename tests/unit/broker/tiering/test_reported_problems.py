@@ -12,7 +12,7 @@ from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.problems import STALL_S, Symptom, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.object_store.objects import Objects
-from raftkafka.broker.object_store.puts import Puts
+from raftkafka.broker.object_store.parallel_puts import Puts
 from raftkafka.broker.object_store.service import StoreService
 from raftkafka.broker.tiering.head_commits import HeadCommits
 from raftkafka.broker.tiering.report import Report

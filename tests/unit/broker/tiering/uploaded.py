@@ -9,7 +9,7 @@ from random import Random
 
 from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.tiering.remote_tier import ObjectStoreTier
-from raftkafka.broker.tiering.upload import Upload
+from raftkafka.broker.tiering.segment_upload import Upload
 from raftkafka.model.settings.values import LogSettings, ObjectStoreSettings
 from raftkafka.model.tiers import NO_HEAD
 from raftkafka.record.build import encode_records

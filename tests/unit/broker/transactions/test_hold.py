@@ -2,7 +2,7 @@
 
 import asyncio
 
-from raftkafka.broker.transactions.hold import CommitHold
+from raftkafka.broker.transactions.backup_hold import CommitHold
 from raftkafka.transaction.transaction import Transaction, TransactionState
 
 LONG_S = 3_600

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from raftkafka.broker.transactions.marking import MarkerSender
+from raftkafka.broker.transactions.marker_writing import MarkerSender
 from raftkafka.broker.transactions.statistics import CountingMarkerSender, TransactionStatisticsReader
 from raftkafka.model.ids import LeaderEpoch, ProducerId, TimestampMs
 from raftkafka.model.settings.values import TransactionSettings

@@ -16,9 +16,9 @@ from typing import Any, Final, NamedTuple
 from raftkafka.broker.access.audit import audit_acls
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.metadata import acl_quota_messages as messages
-from raftkafka.broker.links.controller.metadata.lacking import is_lacking
+from raftkafka.broker.links.controller.metadata.unsupported_apis import is_lacking
 from raftkafka.broker.links.controller.selection import Selection
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import AddAcl, Command, RemoveAcl
 from raftkafka.metadata.decide import link_rights as decide

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from typing import Final, NamedTuple
 
-from raftkafka.broker.links.controller.metadata.lacking import is_lacking
+from raftkafka.broker.links.controller.metadata.unsupported_apis import is_lacking
 from raftkafka.broker.links.controller.summaries import named
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced

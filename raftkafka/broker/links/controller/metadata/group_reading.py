@@ -20,7 +20,7 @@ from raftkafka.broker.links.controller.metadata.group_failures import (
     offsets_stay,
 )
 from raftkafka.broker.links.controller.selection import Selection
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced

@@ -12,10 +12,10 @@ from typing import Final, NamedTuple
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.metadata import tiering
-from raftkafka.broker.links.controller.metadata.configs import mirrored_configs
-from raftkafka.broker.links.controller.metadata.lacking import is_lacking
-from raftkafka.broker.links.controller.status.progress import Progress, partition_keys
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.controller.metadata.config_translation import mirrored_configs
+from raftkafka.broker.links.controller.metadata.unsupported_apis import is_lacking
+from raftkafka.broker.links.controller.status.lag import Progress, partition_keys
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import AlterTopicConfigs
 from raftkafka.metadata.decide import links as decide

@@ -15,8 +15,8 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from raftkafka.broker.controller.context import ControllerContext
-from raftkafka.broker.links.controller.status.progress import Key, Led, Progress
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.controller.status.lag import Key, Led, Progress
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import SetMirror
 from raftkafka.metadata.decide import links as decide

@@ -14,9 +14,9 @@ from functools import partial
 from typing import Final
 
 from raftkafka.broker.links.controller.promotion.obstacles import Obstacle, explained, obstacles_of
+from raftkafka.broker.links.controller.promotion.preconditions import not_yet
 from raftkafka.broker.links.controller.promotion.promotion import Promotion
-from raftkafka.broker.links.controller.promotion.verification import not_yet
-from raftkafka.broker.links.controller.status.progress import Led
+from raftkafka.broker.links.controller.status.lag import Led
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import promotions
 from raftkafka.metadata.decide.link_rights import count_as_copies

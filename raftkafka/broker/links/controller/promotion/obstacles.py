@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from raftkafka.broker.links.controller.status.progress import Led
+from raftkafka.broker.links.controller.status.lag import Led
 from raftkafka.metadata.image import PartitionState, Topic
 from raftkafka.metadata.reassignment import replication_factor
 from raftkafka.model.api.mirrors import LedMirror

@@ -13,10 +13,10 @@ from typing import Final
 from raftkafka.broker.links.controller.metadata.group_failures import offsets_stay
 from raftkafka.broker.links.controller.metadata.group_reading import Reading
 from raftkafka.broker.links.controller.metadata.offset_sending import Outcomes, may_pass
-from raftkafka.broker.links.controller.promotion import verification
+from raftkafka.broker.links.controller.promotion import preconditions
+from raftkafka.broker.links.controller.promotion.preconditions import not_yet, together
 from raftkafka.broker.links.controller.promotion.promotion import Promotion, until
-from raftkafka.broker.links.controller.promotion.verification import not_yet, together
-from raftkafka.broker.links.controller.status.progress import Led
+from raftkafka.broker.links.controller.status.lag import Led
 from raftkafka.broker.links.controller.summaries import NAME_CHARS
 from raftkafka.metadata.decide import promotions
 from raftkafka.metadata.image import Topic
@@ -37,13 +37,13 @@ class PlannedPromotion(Promotion):
         topics = await self._left()
         if topics is None:
             return
-        verification.check_promotable(controller.link, topics)
+        preconditions.check_promotable(controller.link, topics)
         try:
             async with until(self._now() + SOURCE_S, "the source does not answer"):
                 cluster = await controller.remote.metadata([each.name for each in topics])
         except ApiError as error:
             raise not_yet(f"{error.message}; if the source is lost, promote by force") from error
-        copying = await verification.check_quiet(controller, cluster, topics, self._request.quiet_ms)
+        copying = await preconditions.check_quiet(controller, cluster, topics, self._request.quiet_ms)
         with controller.resting():
             await self._switch(topics, copying)
 
@@ -65,12 +65,12 @@ class PlannedPromotion(Promotion):
                 self._retried(partial(self._settle, sealed)), controller.remote.agreed_metadata(names)
             )
             await together(
-                verification.check_checksums(controller, cluster, sealed, self._led, copying=copying),
+                preconditions.check_checksums(controller, cluster, sealed, self._led, copying=copying),
                 self._retried(partial(self._copy_last_offsets, cluster, sealed)),
             )
             # The source must not have moved during those steps.
             cluster = await controller.remote.agreed_metadata(names)
-            await verification.check_same_ends(controller, cluster, sealed, self._led)
+            await preconditions.check_same_ends(controller, cluster, sealed, self._led)
             await self._open(sealed)
         except ApiError:
             with suppress(ApiError):  # Otherwise the link's duty does it.
@@ -79,7 +79,7 @@ class PlannedPromotion(Promotion):
 
     async def _copy_last_offsets(self, cluster: SourceCluster, sealed: Sequence[Topic]) -> None:
         groups = self._controller.groups
-        reading = await verification.read_groups(self._controller, cluster)
+        reading = await preconditions.read_groups(self._controller, cluster)
         outcomes = await groups.copy(reading, sealed, self._led, is_final=True)
         for name, error in outcomes.items():
             if error is not None and may_pass(error):

@@ -17,9 +17,9 @@ from typing import Final
 
 from raftkafka.broker.controller.context import Plan
 from raftkafka.broker.links.controller.link_controller import LinkController
-from raftkafka.broker.links.controller.promotion import verification
-from raftkafka.broker.links.controller.promotion.verification import not_yet
-from raftkafka.broker.links.controller.status.progress import UNKNOWN, Key, Led
+from raftkafka.broker.links.controller.promotion import preconditions
+from raftkafka.broker.links.controller.promotion.preconditions import not_yet
+from raftkafka.broker.links.controller.status.lag import UNKNOWN, Key, Led
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.decide import promotions
@@ -152,7 +152,7 @@ class Promotion(ABC):
         image = self._controller.context.store.image
         current = [image.topics.get(each.topic_id, each) for each in sealed]
         self._led, silent = await self._controller.progress.ask_replicas(current)
-        await in_slices(verification.check_settled, sealed, self._led)
+        await in_slices(preconditions.check_settled, sealed, self._led)
         if silent:
             raise not_yet(f"node {min(silent)} here is in sync but does not answer")
 

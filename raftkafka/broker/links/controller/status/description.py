@@ -10,7 +10,7 @@ from typing import Final
 
 from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.status import standstills
-from raftkafka.broker.links.controller.status.progress import CURRENT_S, UNKNOWN, Progress
+from raftkafka.broker.links.controller.status.lag import CURRENT_S, UNKNOWN, Progress
 from raftkafka.metadata.decide.links import topics_of
 from raftkafka.metadata.image import PartitionState, Topic
 from raftkafka.metadata.links import MISSES_TOMBSTONES, NOTHING_COPIED, Mirror

@@ -14,11 +14,11 @@ from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.jobs.background import Tasks
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.links.controller.duty import cause_of, subject_of
+from raftkafka.broker.links.controller.periodic_duty import cause_of, subject_of
 from raftkafka.broker.links.controller.status import standstills
-from raftkafka.broker.links.controller.status.progress import Progress
+from raftkafka.broker.links.controller.status.lag import Progress
 from raftkafka.broker.links.controller.summaries import first
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide.links import topics_of
 from raftkafka.model.api.links import MirrorState

@@ -8,7 +8,7 @@ from __future__ import annotations
 from math import inf
 from typing import Final
 
-from raftkafka.broker.links.controller.status.progress import Key, Progress
+from raftkafka.broker.links.controller.status.lag import Key, Progress
 from raftkafka.metadata.decide.links import is_copying, topics_of
 from raftkafka.metadata.image import Image, PartitionState, Topic
 from raftkafka.metadata.links import Link

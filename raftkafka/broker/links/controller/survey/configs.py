@@ -7,9 +7,9 @@ from typing import Final
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.link_controller import LinkController
-from raftkafka.broker.links.controller.metadata.configs import mirrored_configs, number_of, untold_configs
-from raftkafka.broker.links.controller.metadata.lacking import is_lacking
+from raftkafka.broker.links.controller.metadata.config_translation import mirrored_configs, number_of, untold_configs
 from raftkafka.broker.links.controller.metadata.tiering import tiering_of
+from raftkafka.broker.links.controller.metadata.unsupported_apis import is_lacking
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.broker.links.controller.survey.topics import OLD_FORMAT
 from raftkafka.metadata.decide.mirror_replicas import broker_count

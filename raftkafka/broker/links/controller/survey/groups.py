@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.metadata.group_failures import may_be_lacking
-from raftkafka.broker.links.controller.metadata.groups import Reading
+from raftkafka.broker.links.controller.metadata.group_offsets import Reading
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.decide.available_brokers import available_brokers

@@ -12,7 +12,7 @@ from typing import Final
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.link_controller import LinkController
-from raftkafka.broker.links.controller.metadata.configs import number_of
+from raftkafka.broker.links.controller.metadata.config_translation import number_of
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import ApiError

@@ -12,7 +12,7 @@ from typing import Final
 from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.promotion.promotion import ANSWER_S
 from raftkafka.broker.links.controller.status import standstills
-from raftkafka.broker.links.controller.status.progress import partition_keys
+from raftkafka.broker.links.controller.status.lag import partition_keys
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide.links import topics_of

@@ -11,7 +11,7 @@ from math import inf
 from typing import Final, NamedTuple
 
 from raftkafka.broker.controller.context import ControllerContext
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import PartitionState, Topic
 from raftkafka.model.api.mirrors import DescribeMirrors, DescribeMirrorsResponse, LedMirror

@@ -3,6 +3,7 @@
 Layer 3. It changes nothing: the leader commits the new start, and garbage collection later deletes the objects. As in a
 local log, whole segments go, oldest first. So the remote segments come first, and local ones only if all of those expire.
 The partition's *head* is what the metadata knows of its records in the store. It names the manifest that lists them.
+`local.retention.*`, which removes only a disk's copy, is in `storage/cleanup/local_retention.py`.
 """
 
 from __future__ import annotations

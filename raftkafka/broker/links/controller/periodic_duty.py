@@ -17,7 +17,7 @@ from raftkafka.broker.jobs.background import Tasks
 from raftkafka.broker.jobs.problems import STALL_S, ProblemKey, Symptom, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.links.controller.summaries import first
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.model.api.links import LinkState
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -10,8 +10,8 @@ from functools import partial
 
 from raftkafka.broker.controller.disk_watch import DiskWatch, require_reports
 from raftkafka.broker.controller.move_queue import COPIES_PER_BROKER_MAX
+from raftkafka.broker.controller.replica_mover import Mover
 from raftkafka.broker.controller.service import Submit
-from raftkafka.broker.controller.upkeep import Mover
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata import moves, reassignment

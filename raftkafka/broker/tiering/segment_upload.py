@@ -19,14 +19,14 @@ from typing import Final
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.object_store.cache import loaded
 from raftkafka.broker.object_store.objects import Objects
-from raftkafka.broker.object_store.puts import Puts
+from raftkafka.broker.object_store.parallel_puts import Puts
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.ids import Offset
 from raftkafka.model.tiers import Head
 from raftkafka.ports.object_store import Content
 from raftkafka.replica.epochs import EpochHistory
-from raftkafka.storage.cleanup.tiered import Closed
+from raftkafka.storage.cleanup.local_retention import Closed
 from raftkafka.storage.read.lookup import HeavySearchError
 from raftkafka.storage.tier import blocks, formats, names
 from raftkafka.storage.tier.formats import Block, Entry, Manifest

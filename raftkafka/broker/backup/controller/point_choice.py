@@ -37,7 +37,7 @@ async def find_backups(reader: BackupReader, cluster: str) -> list[Catalog]:
         raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, f"there is no backup at {store}")
     if not cluster:
         return backups
-    matching = [each for each in backups if cluster in (each.prefix, each.newest.image.cluster_id)]
+    matching = [each for each in backups if cluster in (each.prefix, each.newest_readable.image.cluster_id)]
     if not matching:
         raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, f"there is no backup of cluster {cluster} at {store}")
     return matching
@@ -69,17 +69,17 @@ def _may_have_topic(backup: Catalog, topic: str, at_ms: int) -> bool:
     """A deleted topic counts, because it is restored from its last restore point."""
     if _begins_after(backup, at_ms):
         return False
-    deleted = [each.name for each in sliced(backup.newest.departed.values())]
-    return topic in deleted or bool(restorable(backup.newest.image, topic))
+    deleted = [each.name for each in sliced(backup.newest_readable.departed.values())]
+    return topic in deleted or bool(restorable(backup.newest_readable.image, topic))
 
 
 def _may_have_any_topic(backup: Catalog, at_ms: int) -> bool:
     """Deleted topics count only if a time is given, at which they may have existed."""
     if _begins_after(backup, at_ms):
         return False
-    if at_ms >= 0 and backup.newest.departed:
+    if at_ms >= 0 and backup.newest_readable.departed:
         return True
-    return bool(restorable(backup.newest.image))
+    return bool(restorable(backup.newest_readable.image))
 
 
 def _begins_after(backup: Catalog, at_ms: int) -> bool:

@@ -10,13 +10,13 @@ from functools import partial
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs import runner
-from raftkafka.broker.links.controller.metadata.conflicts import Conflicts
-from raftkafka.broker.links.controller.metadata.replicas import shortages
+from raftkafka.broker.links.controller.metadata.existing_topics import Conflicts
+from raftkafka.broker.links.controller.metadata.replica_shortfall import shortages
 from raftkafka.broker.links.controller.metadata.topic_configs import TOPICS_PER_DECISION, Told, TopicConfigs, doubted
 from raftkafka.broker.links.controller.selection import Selection
-from raftkafka.broker.links.controller.status.progress import Progress
+from raftkafka.broker.links.controller.status.lag import Progress
 from raftkafka.broker.links.controller.summaries import by_sentence
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import Command
 from raftkafka.metadata.decide import links as decide

@@ -1,4 +1,4 @@
-"""When open transactions time out. Layer 3.
+"""The timer for the timeouts of open transactions. Layer 3. It aborts nothing: `shard.py` does, when the timer calls it.
 
 Deadlines use the loop's clock: a change of the wall clock must neither end transactions early nor keep them open.
 """

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from raftkafka.broker.controller.context import ControllerContext
-from raftkafka.broker.links.controller.status.progress import Led, Progress
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.controller.status.lag import Led, Progress
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.metadata.image import Topic
 from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -17,9 +17,9 @@ from collections.abc import Collection, Container
 from functools import partial
 from typing import Final
 
-from raftkafka.broker.backup.controller.cut import Cut, take_cut
+from raftkafka.broker.backup.controller.consistent_cut import Cut, take_cut
+from raftkafka.broker.backup.controller.extent_merge import Merged, merge
 from raftkafka.broker.backup.controller.live_objects import LiveObjects
-from raftkafka.broker.backup.controller.merge import Merged, merge
 from raftkafka.broker.backup.controller.point_chain import PointChain
 from raftkafka.broker.backup.controller.upload import Uploads
 from raftkafka.broker.backup.reader import BackupReader

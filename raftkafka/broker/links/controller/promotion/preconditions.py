@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.metadata.group_reading import Reading, has_all_coordinators
 from raftkafka.broker.links.controller.metadata.topic_stopper import why_not_continued
-from raftkafka.broker.links.controller.status.progress import Key, Led, partition_keys
+from raftkafka.broker.links.controller.status.lag import Key, Led, partition_keys
 from raftkafka.broker.links.divergence import diverged
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide.links import is_copying

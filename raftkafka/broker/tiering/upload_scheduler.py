@@ -19,13 +19,13 @@ from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.tiering.head_commits import HeadCommits
-from raftkafka.broker.tiering.retention import retained_from
-from raftkafka.broker.tiering.upload import Upload
+from raftkafka.broker.tiering.remote_retention import retained_from
+from raftkafka.broker.tiering.segment_upload import Upload
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.tiers import Head
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.object_store import StoreError
-from raftkafka.storage.cleanup.tiered import Closed
+from raftkafka.storage.cleanup.local_retention import Closed
 from raftkafka.storage.log import LogChangedError
 
 WORKERS: Final = 4

@@ -24,9 +24,9 @@ from raftkafka.broker.links.controller.metadata.group_failures import (
 from raftkafka.broker.links.controller.metadata.group_reading import GroupReader, Reading
 from raftkafka.broker.links.controller.metadata.offset_sending import Outcomes
 from raftkafka.broker.links.controller.selection import Selection
-from raftkafka.broker.links.controller.status.progress import Led, Progress
+from raftkafka.broker.links.controller.status.lag import Led, Progress
 from raftkafka.broker.links.controller.summaries import named
-from raftkafka.broker.links.remote import Remote
+from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import Command
 from raftkafka.metadata.decide import links as decide

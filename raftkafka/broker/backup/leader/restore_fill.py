@@ -15,7 +15,7 @@ from itertools import zip_longest
 from typing import Final
 
 from raftkafka.broker.backup.downloads import downloaded
-from raftkafka.broker.backup.leader.log_fill import LogFill
+from raftkafka.broker.backup.leader.restored_log import LogFill
 from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.turns import in_slices

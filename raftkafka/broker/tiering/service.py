@@ -15,8 +15,8 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.tiering.disk_pressure import DiskPressure
 from raftkafka.broker.tiering.head_commits import HeadCommits
-from raftkafka.broker.tiering.leader_work import LeaderWork
 from raftkafka.broker.tiering.remote_tier import ObjectStoreTier
+from raftkafka.broker.tiering.upload_scheduler import LeaderWork
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.slices import sliced
 

@@ -13,10 +13,10 @@ from collections.abc import Callable
 from typing import Final
 
 from raftkafka.broker.links.divergence import diverged
-from raftkafka.broker.links.leader.completeness import Completeness
-from raftkafka.broker.links.leader.gaps import Search
 from raftkafka.broker.links.leader.log_extension import LogExtension
 from raftkafka.broker.links.leader.lost_markers import LostMarkers, UnknownOutcomeError
+from raftkafka.broker.links.leader.missed_tombstones import Completeness
+from raftkafka.broker.links.leader.transactions_in_gaps import Search
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.backoff import Backoff
