@@ -15,7 +15,7 @@ import contextlib
 import os
 import select
 from collections.abc import Callable, Generator, Sequence
-from contextvars import copy_context
+from contextvars import Context, copy_context
 from functools import partial
 from typing import Any, Final, Protocol
 
@@ -153,8 +153,10 @@ class SyncThreads:
         loop = asyncio.get_running_loop()
         work = ThreadWork(loop=loop)
         # The callbacks may start tasks, which must belong to the caller's node and not to the thread's empty context.
-        finish = partial(copy_context().run, lambda failure: _finish(work, failure or check(), done, then))
-        self._pool.start(partial(_run, loop, call, finish))
+        context = copy_context()
+        self._pool.start(
+            partial(_run, loop, context, call, lambda failure: _finish(work, failure or check(), done, then))
+        )
         return work
 
     def close(self) -> None:
@@ -217,7 +219,7 @@ def _failed(file: Syncable, why: str) -> SyncFailedError:
     return SyncFailedError(f"cannot sync {file.path}: {why}")
 
 
-def _run(loop: asyncio.AbstractEventLoop, call: Call, finished: Done) -> None:
+def _run(loop: asyncio.AbstractEventLoop, context: Context, call: Call, finished: Done) -> None:
     failure: BaseException | None = None
     try:
         call()
@@ -225,5 +227,5 @@ def _run(loop: asyncio.AbstractEventLoop, call: Call, finished: Done) -> None:
         failure = error
     # If the loop has been closed, no caller is waiting.
     with contextlib.suppress(RuntimeError):
-        loop.call_soon_threadsafe(finished, failure)
+        loop.call_soon_threadsafe(finished, failure, context=context)
     del finished, failure  # the traceback refers to this frame
