@@ -6,7 +6,7 @@ import asyncio
 from dataclasses import replace
 
 from raftkafka.broker.backup.leader import compaction_brake
-from raftkafka.storage.backup import point_expiry as thinning
+from raftkafka.storage.backup import kept_points as thinning
 from tests.simulation.backup.clients import STATES, Transactor
 from tests.simulation.backup.scenario import make_world
 from tests.simulation.backup.source import HOUR_MS, Source

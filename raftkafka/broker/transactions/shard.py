@@ -19,13 +19,13 @@ from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.transactions.backup_hold import CommitHold
-from raftkafka.broker.transactions.deadline_timer import Deadlines
 from raftkafka.broker.transactions.marker_writing import MarkerSender
+from raftkafka.broker.transactions.timeouts import STORE_TIMEOUT_S, Aborts, Deadlines
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import AddPartitionsToTxn, EndTxn
-from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
-from raftkafka.model.ids import ProducerId, TimestampMs
+from raftkafka.model.ids import ProducerId
 from raftkafka.model.settings.values import TransactionSettings
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
@@ -38,11 +38,8 @@ from raftkafka.transaction.transaction import TopicPartitionTuple, Transaction, 
 _log = logging.getLogger("raftkafka.transactions")
 _NONE: Final = ErrorCode.NONE
 STORE_RETRY_S: Final = 1.0
-STORE_TIMEOUT_S: Final = 10.0
 CONCURRENT_WAIT_S: Final = 1.0
 """How long a request waits for the end of the last transaction before it is refused."""
-ABORTS_MAX: Final = 20
-"""How many transactions that have timed out are aborted at the same time."""
 TRANSACTIONS_MAX: Final = 100_000
 """Maximum number of transactional ids per partition."""
 
@@ -307,54 +304,20 @@ class TransactionShard:
             return
         self._is_aborting = True
         try:
-            due = self._deadlines.due()
-            for start in range(0, len(due), ABORTS_MAX):
-                stored, exhausted = await in_slices(self._begin_aborts, due[start : start + ABORTS_MAX])
-                await asyncio.gather(*map(self._abort, exhausted))
-                if stored:
-                    await asyncio.wait(stored, timeout=STORE_TIMEOUT_S)
-                runner.progressed()
+            aborts = Aborts(
+                deadlines=self._deadlines,
+                clock=self._clock,
+                get=self.get,
+                may_change=self._may_change,
+                store=self._store,
+                change=self._decide,
+            )
+            await aborts.run()
         finally:
             self._is_aborting = False
 
-    def _begin_aborts(self, names: list[str]) -> tuple[list[asyncio.Future[ErrorCode]], list[str]]:
-        """Return the appends, and the ids that need a new producer id first.
-
-        May pause. The deadlines of all shards can pass at the same moment.
-        """
-        stored, exhausted = [], []
-        for name in sliced(names):
-            if name not in self._underway and self.log.is_led and not self._closed:
-                with background.contained(TaskKind.TRANSACTION_TIMEOUTS, of=name):
-                    decision = self._time_out(self._transactions.get(name), None)
-                    if decision.needs_id:
-                        exhausted.append(name)
-                    elif decision.store is not None:
-                        stored.append(self._store(decision.store))
-        return stored, exhausted
-
-    async def _abort(self, name: str) -> None:
-        if name not in self._underway and self.log.is_led:
-            try:
-                await self._decide(name, self._time_out)
-            except ApiError as error:
-                _log.warning("%s: no new producer id for the abort: %s", name, error)
-
-    def _time_out(self, known: Transaction | None, new_id: ProducerId | None) -> Decision:
-        # Check again: the producer may have ended the transaction while other aborts were being stored.
-        if known is None or not self._deadlines.is_due(known.transactional_id):
-            return Decision()
-        # The deadline is in the loop's time, which rounds differently. The metrics know a timeout by its duration.
-        now_ms = TimestampMs(max(self._clock.now_ms(), known.started_ms + known.timeout_ms))
-        decision = decide.abort(known, new_id=new_id, now_ms=now_ms)
-        if decision.store is not None:
-            _log.warning(
-                "%s: the transaction of producer %d has been open for longer than %d ms and is aborted",
-                known.transactional_id,
-                known.producer_id,
-                known.timeout_ms,
-            )
-        return decision
+    def _may_change(self, name: str) -> bool:
+        return name not in self._underway and self.log.is_led and not self._closed
 
     def sweep(self) -> None:
         """Forget ids that no producer uses. May pause."""

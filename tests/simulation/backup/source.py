@@ -22,7 +22,7 @@ from raftkafka.client import ConfigResource
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.topics import OFFSETS_TOPIC
-from raftkafka.storage.backup import point_expiry as thinning
+from raftkafka.storage.backup import kept_points as thinning
 from raftkafka.storage.backup.names import PointId
 from tests.simulation.backup import checks
 from tests.simulation.backup.audit import STEP, Audit, AuditedStore

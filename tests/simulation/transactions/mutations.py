@@ -11,9 +11,9 @@ from dataclasses import replace
 from typing import Any
 
 from raftkafka.broker.coordinators.log import CoordinatorLog
-from raftkafka.broker.transactions.deadline_timer import Deadlines
 from raftkafka.broker.transactions.marker_writing import PURPOSE, MarkerSender
 from raftkafka.broker.transactions.shard import LoadedTransactions, TransactionShard
+from raftkafka.broker.transactions.timeouts import Deadlines
 from raftkafka.group.loading import LoadedGroups
 from raftkafka.group.offsets import CommittedOffsets
 from raftkafka.model.api.transactions import WriteTxnMarkers

@@ -1,7 +1,8 @@
 """The chain of a cluster's restore points: finds its end in the store, and appends new restore points.
 
 A restore point has the metadata, and for each partition a *trail*, which lists where its batches are in the store. It stores
-the trails as a difference to a *ledger*, which is a full copy of earlier ones.
+the trails as a difference to a *ledger*, which is a full copy of earlier ones. It is *complete* if its cut was consistent and
+all its uploads have finished.
 
 Layer 3, for one term of a controller. Invariants: a restore point is written after all that it refers to, and only by the
 owner of the cluster's prefix in the store (O10). Each continues the one before, so what it drops is never needed by a later
@@ -28,7 +29,8 @@ from raftkafka.model.backup import Saved
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicId
 from raftkafka.ports.object_store import BadObjectError
-from raftkafka.storage.backup import names, point_expiry, points
+from raftkafka.storage.backup import kept_points
+from raftkafka.storage.backup import names, points
 from raftkafka.storage.backup.names import PointId
 from raftkafka.storage.backup.points import Departed, Ledger, Point, Trails
 from raftkafka.storage.tier import formats
@@ -120,7 +122,7 @@ class PointChain:
         point_id = PointId(number=number, time_ms=cut.time_ms, token=token, is_complete=is_complete)
         departed: Mapping[TopicId, Departed] = {}
         if self.newest is not None:
-            departed = await in_slices(point_expiry.departed_after, self.newest, cut.image)
+            departed = await in_slices(kept_points.departed_after, self.newest, cut.image)
         point = Point(
             floor=number + 1 if merge_generation is None else merge_generation,
             kept=self._kept_with(point_id, departed),
@@ -149,7 +151,7 @@ class PointChain:
         """The restore points that stay once `new` is written."""
         earlier = () if self.newest is None else self.newest.kept
         retention_ms = self._context.live.file.object_store.backup_retention_ms
-        return point_expiry.thinned([*earlier, new], departed, retention_ms=retention_ms, in_use=self._being_restored())
+        return kept_points.thinned([*earlier, new], departed, retention_ms=retention_ms, in_use=self._being_restored())
 
     def _being_restored(self) -> PointId | None:
         running = self._context.store.image.backup.running

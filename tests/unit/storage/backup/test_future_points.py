@@ -1,6 +1,6 @@
 """A wrong clock must not keep a point, and so all later garbage, beyond the retention."""
 
-from raftkafka.storage.backup import point_expiry as thinning
+from raftkafka.storage.backup import kept_points as thinning
 from raftkafka.storage.backup.names import PointId
 
 

@@ -3,7 +3,7 @@
 from itertools import pairwise
 
 from raftkafka.metadata.commands import DeleteTopic
-from raftkafka.storage.backup import point_expiry as thinning
+from raftkafka.storage.backup import kept_points as thinning
 from raftkafka.storage.backup.names import PointId
 from raftkafka.storage.backup.points import Departed, Ledger, Point
 from tests.unit.metadata.test_heads import Tiered

@@ -1,6 +1,7 @@
 """Decides which restore points a backup keeps: all recent ones, and ever fewer of the older ones.
 
-Layer 2, pure. Invariant: the newest complete restore point stays, however old it is.
+Layer 2, pure. Invariant: the newest complete restore point stays, however old it is. This module deletes nothing:
+`broker/object_store/garbage_collection.py` deletes the objects that only dropped restore points needed.
 """
 
 from __future__ import annotations
