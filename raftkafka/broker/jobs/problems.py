@@ -97,10 +97,13 @@ class Problems:
         self._jobs: dict[Job, None] = {}
         self._logs: dict[TaskKind, LimitedLog] = {}
 
-    def note(self, key: ProblemKey, *causes: str, grace_s: float = 0.0, lasts_s: float | None = None) -> None:
+    def note(
+        self, key: ProblemKey, *causes: str, grace_s: float = 0.0, lasts_s: float | None = None, age_s: float = 0.0
+    ) -> None:
         """Record a failure. The problem keeps the age of its first failure, and shows once it is `grace_s` old.
 
-        It stays until it is solved. With `lasts_s`, it also ends if it is not noted again for that long.
+        It stays until it is solved. With `lasts_s`, it also ends if it is not noted again for that long. `age_s`
+        dates a new problem back, if the work has been failing for a while.
         """
         now = self.now()
         self.failures[key.kind] += 1
@@ -108,7 +111,8 @@ class Problems:
         if problem is None:
             if lasts_s is not None and len(self._expiring) >= EXPIRING_MAX:
                 self.forget(next(iter(self._expiring)))
-            problem = Problem(key=key, causes=causes, since=now, counts_from=now + grace_s, expires_at=None)
+            since = now - age_s
+            problem = Problem(key=key, causes=causes, since=since, counts_from=since + grace_s, expires_at=None)
             self._problems[key] = problem
         problem.causes = causes
         if lasts_s is None:

@@ -67,14 +67,14 @@ async def pause(delay_s: float, *, wake: asyncio.Event | None = None) -> None:
             await idle(wake.wait())
 
 
-def failed(*causes: str, grace_s: float = GRACE_S) -> None:
+def failed(*causes: str, grace_s: float = GRACE_S, age_s: float = 0.0) -> None:
     """Note why the current job cannot do its work. Without causes, this does nothing.
 
     The problem ends with `succeeded`, with a round of `repeat` that does not fail, or with the job.
     """
     job = current_job()
     if job is not None and causes:
-        job.problems.note(job.key, *causes, grace_s=grace_s)
+        job.problems.note(job.key, *causes, grace_s=grace_s, age_s=age_s)
         attach(job, job.key)
 
 

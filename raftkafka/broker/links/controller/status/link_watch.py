@@ -57,9 +57,9 @@ class LinkWatch:
         failure = self._remote.failure
         unanswered_s = self._remote.unanswered_s
         if failure is not None and unanswered_s >= runner.GRACE_S:
-            runner.failed(cause_of(failure), grace_s=0.0)
+            runner.failed(cause_of(failure), age_s=unanswered_s)
         elif unanswered_s >= SILENCE_S:
-            runner.failed(f"the source at {self._link.settings.bootstrap_servers} does not answer", grace_s=0.0)
+            runner.failed(f"the source at {self._link.settings.bootstrap_servers} does not answer", age_s=unanswered_s)
 
     async def _check_stopped_topics(self) -> None:
         # A stopped topic never recovers by itself, so there is nothing to wait for.
