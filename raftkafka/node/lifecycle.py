@@ -157,11 +157,14 @@ class Node:
     @contextmanager
     def own_problems(self) -> Iterator[None]:
         """Every task, timer and socket that is created in this block reports to this node's table of problems."""
-        token = OF_NODE.set(self._problems)
+        before = OF_NODE.get()
+        OF_NODE.set(self._problems)
         try:
             yield
         finally:
-            OF_NODE.reset(token)
+            # A start that was abandoned with its task is closed later, in a context that is not ours to change.
+            if OF_NODE.get() is self._problems:
+                OF_NODE.set(before)
 
     async def _start(self) -> None:
         self._failure = asyncio.get_running_loop().create_future()
