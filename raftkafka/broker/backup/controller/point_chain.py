@@ -29,8 +29,7 @@ from raftkafka.model.backup import Saved
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicId
 from raftkafka.ports.object_store import BadObjectError
-from raftkafka.storage.backup import kept_points
-from raftkafka.storage.backup import names, points
+from raftkafka.storage.backup import kept_points, names, points
 from raftkafka.storage.backup.names import PointId
 from raftkafka.storage.backup.points import Departed, Ledger, Point, Trails
 from raftkafka.storage.tier import formats
