@@ -427,8 +427,8 @@ KNOWN: Final = (
     Known(
         "share groups: dead letters",
         "A letter keeps the record's headers, and has `__dlq.errors.topic.id`. If it lacks the key and value, it has "
-        "`__dlq.errors.omitted`. A failed record waits until its letter is committed, whatever is wrong with the topic.",
-        "Kafka drops the record if it cannot write the letter. `rk group redrive` needs the headers.",
+        "`__dlq.errors.omitted`. A failed record waits until its dead letter is committed, whatever is wrong with the topic.",
+        "Kafka drops the record if it cannot write the dead letter. `rk group redrive` needs the headers.",
         shares.letters_have_more_headers,
     ),
     Known(
