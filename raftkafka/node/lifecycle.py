@@ -1,7 +1,8 @@
 """Starts, runs and stops a node.
 
 Layer 5. Start order: lock the directories, bind the listeners, start Raft, open the logs, register. A port in use is
-therefore reported before anything changes. A stop moves the leaderships away and then reverses this order.
+therefore reported before anything changes. A stop has the backup save a restore point, moves the leaderships away and then
+reverses this order.
 """
 
 from __future__ import annotations
@@ -230,6 +231,8 @@ class Node:
         parts = self._parts
         self._background.cancel()
         parts.rejoining.stop()
+        # This comes first, because a restore point needs the partitions' leaders and a majority of the voters.
+        await parts.backup.save_last_point(has_majority=lambda: parts.consensus.reaches_majority)
         if len(parts.store.image.brokers) > 1:
             await parts.rejoining.wait_for_other_votes()
             await parts.registration.leave(timeout_s=CONTROLLED_SHUTDOWN_S)

@@ -102,6 +102,12 @@ class BackupService:
         )
         await self._sources.close()
 
+    async def save_now(self) -> None:
+        """Return once a round that begins after this call has written a complete restore point. Raises ApiError."""
+        if self._rounds is None:
+            raise ApiError(ErrorCode.NOT_CONTROLLER, "this node does not run the backup")
+        await self._rounds.requests.wait_for_round()
+
     def _on_change(self, image: Image, changes: Changes) -> None:
         if changes.backup:
             self._follow_restore(image)

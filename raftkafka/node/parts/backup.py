@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, get_args
 
 from raftkafka.broker.controller.context import ControllerContext
@@ -9,7 +10,7 @@ from raftkafka.broker.controller.service import Routes, Served, Service, Submit
 from raftkafka.broker.requests.services import Services
 from raftkafka.model.api import Response
 from raftkafka.model.api.backup import BackupRequest, DescribeBackup, DescribeBackupResponse
-from raftkafka.model.api.backup_steps import BackupStep
+from raftkafka.model.api.backup_steps import BackupStep, CutLogsResponse
 from raftkafka.model.backup import NO_BACKUP
 
 if TYPE_CHECKING:
@@ -50,6 +51,13 @@ class BackupPart(Service):
         if self.built is not None:
             self.built.end()
 
+    async def save_last_point(self, *, has_majority: Callable[[], bool]) -> None:
+        """Call this before an orderly stop, while the node still leads its partitions. It waits a few seconds at most."""
+        if self._services.settings.object_store.backup_enable and self._services.has_started():
+            from raftkafka.broker.backup.last_point import save_last_point
+
+            await save_last_point(self._services, save_here=self._service().save_now, has_majority=has_majority)
+
     async def stop(self) -> None:
         if self.built is not None:
             await self.built.stop()
@@ -61,5 +69,10 @@ class BackupPart(Service):
         return await self._service().handle(request, submit=submit)
 
     async def step(self, request: BackupStep) -> Response:
-        """Take a step that the controller asks of this node."""
+        """Take a step that the controller asks of this node, or save the restore point that a stopping node asks for."""
+        from raftkafka.broker.backup.last_point import asks_for_point
+
+        if asks_for_point(request):
+            await self._service().save_now()
+            return CutLogsResponse()
         return await self._service().step(request)

@@ -1,6 +1,7 @@
 """Decides which restore points a backup keeps: all recent ones, and ever fewer of the older ones.
 
-Layer 2, pure. Invariant: the newest complete restore point stays, however old it is. This module deletes nothing:
+Layer 2, pure. Invariants: the newest complete restore point stays, however old it is. A clock alone drops none: the
+numbers of the restore points count the rounds, and must confirm each age. This module deletes nothing:
 `broker/object_store/garbage_collection.py` deletes the objects that only dropped restore points needed.
 """
 
@@ -45,27 +46,43 @@ def departed_after(before: Point, image: Image) -> dict[TopicId, Departed]:
 
 
 def thinned(
-    points: Sequence[PointId], departed: Mapping[TopicId, Departed], *, retention_ms: int, in_use: PointId | None
+    points: Sequence[PointId],
+    departed: Mapping[TopicId, Departed],
+    *,
+    retention_ms: int,
+    interval_ms: int,
+    in_use: PointId | None,
 ) -> list[PointId]:
     """Those of `points` that stay. They are oldest first, and the last one is new. A restore is reading `in_use`.
 
     Each span of time keeps its oldest restore point, so the choice is stable as the spans grow with age.
     """
     newest = points[-1]
-    complete = [each for each in points if each.is_complete]
-    indispensable = {newest, *complete[-1:], in_use}
-    last_of_deleted_topics = _last_points_of(departed, complete)
-    expired = _expired(points, retention_ms)
+    needed = indispensable(points, in_use)
+    last_of_deleted_topics = _last_points_of(departed, [each for each in points if each.is_complete])
+    past_retention = expired(points, retention_ms=retention_ms, interval_ms=interval_ms)
 
     kept = []
-    taken_spans: set[_Span] = set()
+    last_kept: dict[_Span, PointId] = {}
     for point in points:
         span = _span_of(point, age_ms=newest.time_ms - point.time_ms)
-        is_wanted = span not in taken_spans or point in last_of_deleted_topics
-        if point in indispensable or (is_wanted and point not in expired):
+        is_redundant = span in last_kept and _are_close(last_kept[span], point, newest)
+        is_wanted = not is_redundant or point in last_of_deleted_topics
+        if point in needed or (is_wanted and point not in past_retention):
             kept.append(point)
-            taken_spans.add(span)
+            last_kept[span] = point
     return kept
+
+
+def indispensable(points: Sequence[PointId], in_use: PointId | None) -> set[PointId | None]:
+    """The restore points that stay however old they are."""
+    complete = [each for each in points if each.is_complete]
+    return {points[-1], *complete[-1:], in_use}
+
+
+def _are_close(older: PointId, newer: PointId, newest: PointId) -> bool:
+    """Whether the distance of two restore points is a small part of their age, both counted in rounds."""
+    return (newer.number - older.number) * SPACING <= newest.number - older.number
 
 
 def _last_points_of(departed: Mapping[TopicId, Departed], complete: Sequence[PointId]) -> set[PointId]:
@@ -78,10 +95,15 @@ def _last_points_of(departed: Mapping[TopicId, Departed], complete: Sequence[Poi
     return found
 
 
-def _expired(points: Sequence[PointId], retention_ms: int) -> set[PointId]:
-    """The restore points that are past the retention. The time of the newest one counts as now."""
-    now_ms = points[-1].time_ms
-    too_old = {each for each in points if now_ms - each.time_ms > retention_ms}
+def expired(points: Sequence[PointId], *, retention_ms: int, interval_ms: int) -> set[PointId]:
+    """The restore points that are past the retention, both by the time of the newest one and by the rounds since."""
+    newest = points[-1]
+    now_ms = newest.time_ms
+    too_old = {
+        each
+        for each in points
+        if now_ms - each.time_ms > retention_ms and (newest.number - each.number) * interval_ms > retention_ms
+    }
     # A restore point from a clock that was ahead expires with a later one, because it would keep all later garbage.
     last_number = max([each.number for each in too_old], default=0)
     from_the_future = {each for each in points if each.time_ms > now_ms and each.number < last_number}

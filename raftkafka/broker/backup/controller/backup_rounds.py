@@ -13,14 +13,16 @@ table.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Container
+from collections.abc import Collection
 from functools import partial
 from typing import Final
 
 from raftkafka.broker.backup.controller.consistent_cut import Cut, take_cut
-from raftkafka.broker.backup.controller.extent_merge import Merged, merge
+from raftkafka.broker.backup.controller.extent_merge import Merged, MergeFailures, merge
 from raftkafka.broker.backup.controller.live_objects import LiveObjects
 from raftkafka.broker.backup.controller.point_chain import PointChain
+from raftkafka.broker.backup.controller.round_requests import RoundRequests
+from raftkafka.broker.backup.controller.trail_edits import before_damage, dated
 from raftkafka.broker.backup.controller.upload import Uploads
 from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.controller.context import ControllerContext
@@ -39,7 +41,6 @@ from raftkafka.ports.object_store import StoreError
 from raftkafka.ports.peer import MERGES, SAVES
 from raftkafka.storage.backup import names
 from raftkafka.storage.backup.points import NO_TRAIL, Trails
-from raftkafka.storage.backup.trail import Trail
 
 PROBLEM: Final = ProblemKey(TaskKind.BACKUP_ROUNDS)
 HOLDS_S: Final = (0.25, 0.5, 1.0, 2.0)
@@ -67,6 +68,7 @@ class Rounds:
         self._now = asyncio.get_running_loop().time
         self._problems = node_problems()
         self._chain = PointChain(context, services, object_store, reader)
+        self.requests = RoundRequests()
 
         self._trails: Trails = {}
         """What is uploaded so far. After a failed round, this is more than the newest restore point has."""
@@ -84,12 +86,15 @@ class Rounds:
         self._merge_generation: int | None = None
         """The generation in the object names of a merge that runs, or whose result is in `_merged`."""
         self._merged: Merged | None = None
+        self._merge_failures = MergeFailures()
 
     async def run(self) -> None:
         """Repeat the rounds until the task is cancelled."""
         try:
-            await runner.repeat(self._round, every_s=self._pause_s)
+            await runner.repeat(self._round, every_s=self._pause_s, wake=self.requests.wake)
         finally:
+            self.requests.abandon()
+            self._merge_failures.forget()
             await self._merge_task.stop()
             self._merge_generation = None
             self._merged = None
@@ -133,18 +138,22 @@ class Rounds:
         self._round_began = self._now()
         self._period_s = self._settings.backup_interval_ms / 1000
         retries_soon = True
+        self.requests.begin_round()
         try:
             problem = await self._attempt()
         except StoreError as error:
-            self._report(runner.cause_of(error), grace_s=0.0)  # No election explains this.
+            problem = runner.cause_of(error)
+            self._report(problem, grace_s=0.0)  # No election explains this.
         except ApiError as error:
-            self._report(runner.cause_of(error))
+            problem = runner.cause_of(error)
+            self._report(problem)
         else:
             # A failover is usually over by the retry. If not, more cuts would only hold back more commits.
             retries_soon = problem is not None and self.why_behind() is None
             self._report(problem)
         finally:
             self._uploading = 0
+        self.requests.end_round(problem)
         if retries_soon:
             self._period_s = min(self._period_s, RETRY_S)
 
@@ -175,7 +184,7 @@ class Rounds:
             return await self._save_cluster()
 
         saved = image.backup.saved
-        if saved.point and self._clock.now_ms() - saved.time_ms > self._settings.backup_retention_ms:
+        if saved.point and self._chain.expiry.may_drop_all(age_ms=self._clock.now_ms() - saved.time_ms):
             await self._chain.drop_all()
             self._trails = {}
         return None
@@ -198,7 +207,7 @@ class Rounds:
             await self._upload(cut, uploads)
         finally:
             self._trails = uploads.trails  # After a failure, the next round continues these.
-        self._trails = await in_slices(_dated, uploads.trails, began_ms)
+        self._trails = await in_slices(dated, uploads.trails, began_ms)
 
         problem = cut.problem or uploads.problem
         await self._write_point(cut, self._trails, is_complete=problem is None)
@@ -249,6 +258,7 @@ class Rounds:
         merged: Merged = {}
         try:
             merged = await merge(uploads, self._trails, cut.logs, self._clock.now_ms() // 1000)
+            self._merge_failures.note(uploads.problem)
         finally:
             self._merged = merged  # Even a failed merge has a result, so that the next one can begin.
 
@@ -269,23 +279,7 @@ class Rounds:
                     trails[key] = trails[key]._replace(rows=rows)
 
         if damaged:
-            trails = {key: _before_damage(trail, damaged) for key, trail in sliced(trails.items())}
+            trails = {key: before_damage(trail, damaged) for key, trail in sliced(trails.items())}
         if not damaged.isdisjoint(self._chain.ledger.parts):
             self._chain.drop_ledger()
         self._trails = trails
-
-
-def _before_damage(trail: Trail, damaged: Container[names.ObjectId | None]) -> Trail:
-    """The trail up to its first extent in a damaged object. May pause."""
-    for extent in trail.extents():
-        if extent.object_id in damaged:
-            return trail.until(extent.start)
-    return trail
-
-
-def _dated(trails: Trails, time_ms: int) -> Trails:
-    """Note in each whole trail that it has all tombstones from before `time_ms`. May pause."""
-    dated = {}
-    for key, trail in sliced(trails.items()):
-        dated[key] = trail._replace(since_ms=time_ms) if trail.is_whole else trail
-    return dated

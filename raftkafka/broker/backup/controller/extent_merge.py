@@ -14,6 +14,9 @@ from itertools import takewhile
 from typing import Final, NamedTuple
 
 from raftkafka.broker.backup.controller.upload import Uploads
+from raftkafka.broker.jobs import runner
+from raftkafka.broker.jobs.problems import ProblemKey, node_problems
+from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.backup_steps import CutLog
 from raftkafka.model.ids import TopicIdPartition
@@ -27,6 +30,9 @@ GROWTH: Final = 3
 """An extent is merged with the later ones once they have this multiple of its size, so no byte is uploaded often."""
 EXTENT_BYTES: Final = 32 << 10
 """What an extent costs a restore besides its size."""
+PROBLEM: Final = ProblemKey(TaskKind.BACKUP_MERGES)
+FAILURES_MIN: Final = 3
+"""So many failed merges in a row are a problem. A single one may have met an election or a compaction."""
 
 
 class Replacement(NamedTuple):
@@ -37,6 +43,30 @@ class Replacement(NamedTuple):
 
 
 Merged = dict[TopicIdPartition, Replacement]
+
+
+class MergeFailures:
+    """Reports merges that keep failing. Each merge is a job of its own, so the problem must outlive the jobs."""
+
+    def __init__(self) -> None:
+        self._problems = node_problems()
+        self._in_a_row = 0
+
+    def note(self, problem: str | None) -> None:
+        """A merge has ended. `problem` says why it has left out a partition, if so."""
+        if problem is None:
+            self._in_a_row = 0
+            self._problems.solve(PROBLEM)
+            return
+        self._in_a_row += 1
+        if self._in_a_row >= FAILURES_MIN:
+            cause = f"merges keep failing, so deleted records stay in the store and restores get slower: {problem}"
+            self._problems.note(PROBLEM, cause, grace_s=runner.GRACE_S)
+
+    def forget(self) -> None:
+        """This node no longer merges."""
+        self._in_a_row = 0
+        self._problems.forget(PROBLEM)
 
 
 async def merge(uploads: Uploads, trails: Trails, logs: Mapping[TopicIdPartition, CutLog | None], now_s: int) -> Merged:

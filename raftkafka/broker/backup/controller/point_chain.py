@@ -16,6 +16,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from raftkafka.broker.backup.controller.consistent_cut import Cut
+from raftkafka.broker.backup.controller.expiry import Expiry
 from raftkafka.broker.backup.controller.leader_requests import confirm_leadership
 from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.controller.context import ControllerContext
@@ -54,6 +55,7 @@ class PointChain:
         self._objects = object_store.objects
         self._owner = object_store.owner
         self._reader = reader
+        self.expiry = Expiry(context)
         self.is_loaded = False
         self.newest: Point | None = None
         """None until the chain is loaded, or if it has no restore point."""
@@ -94,6 +96,7 @@ class PointChain:
         existing = sorted(set(catalog.ids) & set(valid))
         one_for_each_number = {each.number: each for each in existing}
         self.newest = readable._replace(kept=list(one_for_each_number.values()))
+        self.expiry.take_over(readable.kept, in_use=self._being_restored())
 
         # A cluster from copied disks has the same prefix, but other records in the same leader epochs.
         is_ours = readable.image.cluster_id == self._context.store.image.cluster_id
@@ -149,8 +152,13 @@ class PointChain:
     def _kept_with(self, new: PointId, departed: Mapping[TopicId, Departed]) -> list[PointId]:
         """The restore points that stay once `new` is written."""
         earlier = () if self.newest is None else self.newest.kept
-        retention_ms = self._context.live.file.object_store.backup_retention_ms
-        return kept_points.thinned([*earlier, new], departed, retention_ms=retention_ms, in_use=self._being_restored())
+        return kept_points.thinned(
+            [*earlier, new],
+            departed,
+            retention_ms=self.expiry.retention_ms(),
+            interval_ms=self._context.live.file.object_store.backup_interval_ms,
+            in_use=self._being_restored(),
+        )
 
     def _being_restored(self) -> PointId | None:
         running = self._context.store.image.backup.running

@@ -1,0 +1,40 @@
+"""Nodes that stop in order have a last restore point saved, and do not wait long for one."""
+
+import asyncio
+
+import pytest
+
+from raftkafka.broker.backup import last_point
+from raftkafka.broker.backup.controller.point_chain import PointChain
+from raftkafka.client import Admin
+from raftkafka.testing import Cluster
+from tests.support.backups import contents, numbered, restore, source_in, with_backup, write
+
+
+def rarely_saved(directory):
+    return {**with_backup(directory), "backup.interval.ms": "600000"}
+
+
+@pytest.mark.parametrize(("nodes", "is_together"), [(1, True), (3, True), (3, False)])
+async def test_the_backup_has_all_that_was_acknowledged_before_the_stop(tmp_path, monkeypatch, nodes, is_together):
+    monkeypatch.setattr(last_point, "WAIT_S", 30.0)  # The machine may be busy.
+    async with Cluster(nodes=nodes, properties=rarely_saved(tmp_path), topics=["t"]) as old:
+        await write(old, "t", range(10))
+        # `Cluster.stop` would let only one node stop at a time.
+        stops = [old._stop(each) for each in range(1, nodes + 1)]
+        if is_together:
+            await asyncio.gather(*stops)
+        else:
+            for stop in stops:
+                await stop
+    async with Cluster() as new, Admin(new.bootstrap) as admin:
+        await restore(admin, source_in(tmp_path))
+        assert await contents(new, "t") == numbered(0, 10)
+
+
+async def test_a_store_that_hangs_does_not_hold_up_the_stop(tmp_path, monkeypatch, caplog):
+    monkeypatch.setattr(last_point, "WAIT_S", 0.05)
+    monkeypatch.setattr(PointChain, "_write_point", lambda *_: asyncio.Event().wait())
+    async with Cluster(properties=rarely_saved(tmp_path)) as cluster:
+        await cluster.stop(1)
+    assert "stops without a new complete restore point" in caplog.text
