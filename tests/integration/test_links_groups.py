@@ -77,12 +77,14 @@ async def test_one_group_may_exceed_a_response_a_request_and_a_batch_of_the_offs
 async def test_a_source_without_an_api_for_groups_is_promoted_with_a_note(sides, gateway, hidden, closing, moved, note):
     source, target = sides
     gateway.highest, gateway.hangs_up_on = dict.fromkeys(hidden, -1), set(closing)
+    # A closed connection excuses nothing. The link does without the list only if it names all its groups.
+    patterns = ("named",) if closing else ("named", "m.*")
     await source.create_topic("orders")
     await write(source, "orders", 3)
     async with Admin(source.bootstrap) as there, Admin(target.bootstrap) as here:
         for group in ("named", "matched"):
             await there.alter_consumer_group_offsets(group, {ORDERS: 2})
-        await here.create_link(LINK, LinkSettings(bootstrap_servers=gateway.address, groups=("named", "m.*")))
+        await here.create_link(LINK, LinkSettings(bootstrap_servers=gateway.address, groups=patterns))
 
         async def noted():
             (link,) = await here.describe_links(LINK)

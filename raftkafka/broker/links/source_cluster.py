@@ -11,6 +11,11 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.source import Source, SourceCluster, Sources
 
 
+def is_unsupported(error: ApiError) -> bool:
+    """Whether the source itself says that it lacks a request. No other error shows that, however long it lasts."""
+    return error.code is ErrorCode.UNSUPPORTED_VERSION
+
+
 class Remote:
     """A node's client for the source of one link. It connects on first use. Its methods raise ApiError."""
 

@@ -23,7 +23,7 @@ _USUAL_REPLICAS: Final = 3
 
 class Brokers:
     """See `ports.source.Source` for the methods. A request that a broker drops or ignores while it answers Metadata fails
-    with UNSUPPORTED_VERSION. If the caller sets `needs_answers`, it gets the whole timeout and fails like any other.
+    early, with REQUEST_TIMED_OUT. If the caller sets `needs_answers`, it gets the whole timeout and fails like any other.
     """
 
     def __init__(self, bootstrap: Sequence[Address], options: Options) -> None:
@@ -36,7 +36,6 @@ class Brokers:
         self._connections: dict[tuple[Address, bool], BrokerConnection] = {}
         self._optional: dict[tuple[Address, int], OptionalApi] = {}
         self._is_served: dict[int, bool] = {}
-        self._silent_since: dict[int, float] = {}
         self._is_closed = False
 
     def close(self) -> None:
@@ -105,9 +104,7 @@ class Brokers:
             return await shared.request(api, **fields)
         if key not in self._optional:
             own = BrokerConnection(address, self._options)
-            self._optional[key] = OptionalApi(
-                api, own=own, shared=shared, is_served=self._is_served, silent_since=self._silent_since
-            )
+            self._optional[key] = OptionalApi(api, own=own, shared=shared, is_served=self._is_served)
         return await self._optional[key].request(**fields)
 
     def _ask_last(self, address: Address) -> None:

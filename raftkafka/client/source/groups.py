@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Collection, Coroutine, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import count
 from math import ceil
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from raftkafka.client.connection.address import Address
 from raftkafka.client.source.brokers import NAMES_PER_REQUEST, Brokers, checked
@@ -27,7 +27,6 @@ from raftkafka.client.source.offset_requests import (
     offsets_problem,
 )
 from raftkafka.client.source.retrials import Retrials
-from raftkafka.client.source.silences import Silences
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.source import GroupOffsets, SourceGroup
@@ -48,14 +47,6 @@ _LISTING: Final = -1
 _ROW_BYTES: Final = 20
 _SMALL_BYTES: Final = RESPONSE_BYTES // NAMES_PER_REQUEST
 _IDLE: Final = (None, "", "Empty", "Dead")
-_SMALLEST: Final[Mapping[int, wire.Message]] = {
-    wire.LIST_GROUPS.key: {},
-    wire.OFFSET_FETCH.key: {"group_id": "raftkafka-link", "topics": []},
-    wire.DESCRIBE_SHARE_GROUP_OFFSETS.key: {"groups": []},
-}
-"""Any answer to these shows that a broker serves the API."""
-
-_T = TypeVar("_T")
 
 
 class _Queue(NamedTuple):
@@ -81,7 +72,6 @@ class Groups(Brokers):
         self._silent: dict[int, ApiError] = {}
         """The brokers whose last ListGroups got no response. Each is asked in a retrial."""
         self._retrials = Retrials()
-        self._silences = Silences()
 
     def close(self) -> None:
         super().close()
@@ -96,11 +86,6 @@ class Groups(Brokers):
                 self._lanes[address, index].close()
         return self._lanes[address, index]
 
-    async def _watched(self, node_id: int, api: wire.ClientApi, work: Callable[[], Coroutine[Any, Any, _T]]) -> _T:
-        address = self._address_of(node_id)
-        probe = partial(self._ask, address, api, **_SMALLEST[api.key])
-        return await self._silences.watched((address, api.key), work, probe)
-
     async def groups(self, node_id: int) -> dict[str, SourceGroup]:
         lane, responses = self._lane(self._address_of(node_id), _LISTING), list[wire.Message]()
         failure = self._silent.get(node_id)
@@ -108,9 +93,7 @@ class Groups(Brokers):
         async def ask() -> None:
             nonlocal failure
             try:
-                responses.append(
-                    await self._watched(node_id, wire.LIST_GROUPS, partial(insist, lane, wire.LIST_GROUPS))
-                )
+                responses.append(await insist(lane, wire.LIST_GROUPS))
                 self._silent.pop(node_id, None)
             except ApiError as error:
                 failure = self._silent[node_id] = error
@@ -156,12 +139,9 @@ class Groups(Brokers):
                 queues.setdefault(queue, []).append(name)
 
         async def ask(queue: _Queue, names: list[str]) -> None:
-            api = wire.DESCRIBE_SHARE_GROUP_OFFSETS if queue.has_share_groups else wire.OFFSET_FETCH
             lanes_max = max(1, LANES_MAX * len(names) // len(groups))
             try:
-                await self._watched(
-                    queue.node_id, api, partial(self._read, queue, names, stable_in, found, lanes_max=lanes_max)
-                )
+                await self._read(queue, names, stable_in, found, lanes_max=lanes_max)
                 missing = ApiError(ErrorCode.NOT_COORDINATOR, f"broker {queue.node_id} has not answered in full")
             except ApiError as error:
                 missing = error

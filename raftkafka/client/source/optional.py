@@ -7,10 +7,9 @@ Invariant: a request counts as ignored only if the same broker answers Metadata 
 from __future__ import annotations
 
 import asyncio
-from math import inf
 from typing import Any, Final
 
-from raftkafka.client.source.connection import BrokerConnection, UnusableServerError
+from raftkafka.client.source.connection import BrokerConnection
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.wire.kafka import client as wire
 
@@ -19,17 +18,13 @@ DROPS_MAX: Final = 3
 PATIENCE_S: Final = 2.0
 GRACE_S: Final = 0.5
 """A silent request gets PATIENCE_S before the broker is asked for Metadata, and GRACE_S after that answer."""
-SILENT_S: Final = 10.0
-"""Only the first request is given up so soon. The next ones, such as a promotion's, wait until the silence has lasted
-this long, because the broker may just be slow. It is less than the timeout of a request.
-"""
 
 
-class IgnoredError(UnusableServerError):
-    """The broker answers Metadata, but not this kind of request."""
+class IgnoredError(ApiError):
+    """The broker answers Metadata, but not this kind of request. It may only be slow, so this proves nothing."""
 
     def __init__(self, message: str) -> None:
-        super().__init__(ErrorCode.UNSUPPORTED_VERSION, message)
+        super().__init__(ErrorCode.REQUEST_TIMED_OUT, message)
 
 
 class OptionalApi:
@@ -37,8 +32,7 @@ class OptionalApi:
 
     `is_served` is common to all brokers of a source. By API key, it is true once any has answered, and until then false
     if any has ignored the request. A served API gets the whole timeout of the connection until it fails. A request that
-    its caller has given up goes on, so that a slow broker also shows what it serves. `silent_since` is common too, and
-    has the loop's time of the first request that was given up.
+    its caller has given up goes on, so that a slow broker also shows what it serves.
     """
 
     def __init__(
@@ -48,13 +42,11 @@ class OptionalApi:
         own: BrokerConnection,
         shared: BrokerConnection,
         is_served: dict[int, bool],
-        silent_since: dict[int, float],
     ) -> None:
         self._api = api
         self._own = own
         self._shared = shared
         self._is_served = is_served
-        self._silent_since = silent_since
         self._failures = 0
         self._overdue: asyncio.Task[wire.Message | ApiError] | None = None
 
@@ -66,7 +58,6 @@ class OptionalApi:
     async def request(self, **fields: Any) -> wire.Message:
         """Raises IgnoredError, or as `BrokerConnection.request`."""
         if self._overdue is not None and not self._overdue.done():
-            await asyncio.wait([self._overdue], timeout=self._doubt_s())
             await self._check_broker()
             if not self._overdue.done():
                 raise self._ignored("does not answer")
@@ -93,25 +84,19 @@ class OptionalApi:
         return response
 
     async def _outcome_soon(self, fields: dict[str, Any]) -> wire.Message | ApiError:
-        loop = asyncio.get_running_loop()
-        task, began = loop.create_task(self._outcome(fields)), loop.time()
+        task = asyncio.get_running_loop().create_task(self._outcome(fields))
         try:
             is_hopeless = self._is_served.get(self._api.key) is False or self._failures >= DROPS_MAX
-            await asyncio.wait([task], timeout=max(self._doubt_s(), GRACE_S if is_hopeless else PATIENCE_S))
+            await asyncio.wait([task], timeout=GRACE_S if is_hopeless else PATIENCE_S)
             if not task.done():
                 await self._check_broker()
                 await asyncio.wait([task], timeout=GRACE_S)
         finally:
             if not task.done():
                 self._overdue = task
-                self._silent_since.setdefault(self._api.key, began)
         if not task.done():
             raise self._ignored("does not answer")
         return task.result()
-
-    def _doubt_s(self) -> float:
-        since = self._silent_since.get(self._api.key, -inf)
-        return max(0.0, since + SILENT_S - asyncio.get_running_loop().time())
 
     async def _check_broker(self) -> None:
         await self._shared.request(wire.METADATA, topics=[], allow_auto_topic_creation=False)

@@ -144,18 +144,11 @@ class LinkController:
             if not only or name in only:
                 code = refusal.code if refusal.code.retriable else ErrorCode.POLICY_VIOLATION
                 raise ApiError(code, f"topic {name!r} is not copied: {refusal.message}")
-        unread_configs = await self.topics.configs.follow(topics)
-        if unread_configs:
-            raise next(iter(unread_configs.values()))
+        await self.topics.configs.finish(topics, may_go_without=self.selection.excludes_topic)
 
         notes = await in_slices(self.topics.final_notes, {each.name for each in topics})
         notes += await self.acls_and_quotas.finish()
-        try:
-            notes += await self.groups.follow_configs()
-        except ApiError as error:
-            if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
-                raise
-            notes.append(str(error))
+        notes += await self.groups.follow_configs()
         return notes
 
     # The rounds of the duties. Each returns its problems, or raises ApiError.

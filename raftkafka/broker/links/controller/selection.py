@@ -52,6 +52,16 @@ class Selection:
     def named_groups(self) -> list[str]:
         return [each for each in _names(self._settings.groups) if self.has_group(each)]
 
+    @property
+    def names_all_groups(self) -> bool:
+        """Whether all patterns for groups are plain names, so that no list of the source's groups is needed."""
+        return all(_NAME.fullmatch(part) for each in self._settings.groups for part in _joined(each).split("|"))
+
+    @cached_property
+    def excludes_topic(self) -> Callable[[str], bool]:
+        """Whether the operator has expressly left out a topic. One that no pattern matches does not count."""
+        return _matcher(self._settings.excluded_topics, ())
+
     def has_topic(self, topic: SourceTopic) -> bool:
         return not topic.is_internal and topic.name not in _INTERNAL and self._topics(topic.name)
 

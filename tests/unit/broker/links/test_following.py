@@ -179,6 +179,15 @@ def withhold(source, way):
 WAYS = ["hidden", ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.UNSUPPORTED_VERSION, CLOSES, SILENT]
 
 
+async def finish_without_configs(here, way):
+    """The notes of a promotion. Unless the source itself says that it has no configs, it needs the operator's option."""
+    if way not in ("hidden", ErrorCode.UNSUPPORTED_VERSION):
+        with pytest.raises(ApiError, match="--exclude-topics"):
+            await here.finish()
+        await here.follow(1, excluded_topics=("orders",))
+    return await here.finish()
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("way", WAYS)
 async def test_without_configs_a_mirror_keeps_all_records_until_they_are_told(here, source, orders, way):
@@ -186,7 +195,7 @@ async def test_without_configs_a_mirror_keeps_all_records_until_they_are_told(he
     await here.follow(4)
     assert (here.topic().configs, here.problems) == (KEEPS_ALL, [])
     assert "retention.ms=-1 stand in" in here.notes
-    assert await here.finish() == here.notes
+    assert "retention.ms=-1 stand in" in await finish_without_configs(here, way)
     source.faults, source.topics["orders"] = {}, Theirs(configs=COMPACTED)
     await asyncio.sleep(25)
     assert (here.topic().configs, here.notes) == (COMPACTED, "")
@@ -200,7 +209,7 @@ async def test_configs_that_were_read_stay_and_are_called_outdated(here, source,
     withhold(source, way)
     await asyncio.sleep(120)
     assert (here.topic().configs, here.problems) == (COMPACTED, [])
-    assert "may be outdated" in await here.finish()
+    assert "may be outdated" in await finish_without_configs(here, way)
 
 
 async def test_only_a_hidden_value_gets_a_stand_in(here, orders):
@@ -256,6 +265,26 @@ async def test_a_config_of_a_later_feature_level_follows(here, orders):
     assert here.topic().configs == orders.configs
 
 
+@pytest.mark.parametrize(("api", "kind"), [("DescribeAcls", "acls"), ("DescribeClientQuotas", "quotas")])
+@pytest.mark.parametrize(
+    "fault", [CLOSES, SILENT, ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.CLUSTER_AUTHORIZATION_FAILED]
+)
+async def test_unread_rights_hold_up_a_promotion_until_the_link_does_without(here, source, orders, api, kind, fault):
+    source.faults[api] = fault
+    await here.follow(1, **{f"copies_{kind}": True})
+    with pytest.raises(ApiError, match=f"--no-{kind}"):
+        await here.finish()
+    await here.follow(1)
+    assert await here.finish() == ""
+
+
+@pytest.mark.parametrize("code", [ErrorCode.UNSUPPORTED_VERSION, ErrorCode.SECURITY_DISABLED])
+async def test_a_source_that_says_that_it_has_no_acls_is_promoted(here, source, orders, code):
+    source.faults["DescribeAcls"] = code
+    await here.follow(1, copies_acls=True)
+    assert bool(await here.finish()) is (code is ErrorCode.UNSUPPORTED_VERSION)
+
+
 # Requests that a source drops or ignores
 
 
@@ -268,7 +297,7 @@ async def code_of(request):
 
 
 @pytest.mark.parametrize("fault", [CLOSES, SILENT])
-async def test_an_ignored_request_is_lacking_and_delays_no_other(source, orders, fault):
+async def test_an_ignored_request_fails_and_delays_no_other(source, orders, fault):
     client, now = source.client(), asyncio.get_running_loop().time
     source.faults["DescribeAcls"], began = fault, now()
     acls = asyncio.ensure_future(code_of(client.acls("here")))
@@ -276,7 +305,7 @@ async def test_an_ignored_request_is_lacking_and_delays_no_other(source, orders,
     await client.metadata(None)
     await client.configs(2, ["orders"])
     assert now() - began == pytest.approx(0.005)
-    assert await acls is ErrorCode.UNSUPPORTED_VERSION
+    assert await acls is ErrorCode.REQUEST_TIMED_OUT
     client.close()
 
 
@@ -291,7 +320,7 @@ async def test_a_broker_that_fails_all_requests_lacks_none(source, fault):
 async def test_a_slow_answer_is_awaited_once_the_source_has_given_one(source):
     client = source.client()
     source.faults["DescribeAcls"] = 8.0
-    assert await code_of(client.acls("here")) is ErrorCode.UNSUPPORTED_VERSION
+    assert await code_of(client.acls("here")) is ErrorCode.REQUEST_TIMED_OUT
     await asyncio.sleep(8)
     assert await code_of(client.acls("here")) is ErrorCode.NONE
 

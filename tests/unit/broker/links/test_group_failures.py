@@ -8,7 +8,6 @@ import pytest
 from raftkafka.broker.links.controller.metadata.group_failures import (
     CAUSES_SHOWN,
     LASTING_S,
-    REFUSED_S,
     offsets_stay,
     sentences,
 )
@@ -49,10 +48,10 @@ class Sides:
         context.store.image.topic_by_name.return_value.partitions = [SimpleNamespace(leader=7)]
         self.link = self.new_follower()
 
-    def new_follower(self):
+    def new_follower(self, **patterns):
         remote = Mock(source=self, open=AsyncMock(return_value=self), metadata=self.metadata)
         led = {(ORDERS.topic_id, p): SimpleNamespace(is_verified=True, high_watermark=9) for p in range(PARTITIONS)}
-        selection = Selection(LinkSettings(bootstrap_servers="", groups=("audit", "b.*")))
+        selection = Selection(LinkSettings(bootstrap_servers="", **{"groups": ("audit", "b.*"), **patterns}))
         groups = Groups(self.context, remote, selection, Mock(ask_leaders=AsyncMock(return_value=led)))
         groups._now = groups._reader._now = lambda: self.now
         return groups
@@ -199,6 +198,10 @@ async def test_a_group_that_the_user_may_no_longer_describe_stays_a_note(sides):
     assert await sides.round() == []
     (note,) = sides.link.notes
     assert "'audit' do not follow: the link's user may no longer describe it" in note
+    for excluded, is_held_up in [((), True), (("audit",), False)]:
+        before, sides.link = sides.link, sides.new_follower(excluded_groups=excluded)
+        sides.link.succeed(before)
+        assert bool((await sides.verdict()).waits) is is_held_up
 
 
 def test_sentences_are_bounded_in_number_and_length():
@@ -207,9 +210,19 @@ def test_sentences_are_bounded_in_number_and_length():
     assert max(map(len, found)) < 2_000
 
 
-@pytest.mark.parametrize("code", [E.UNSUPPORTED_VERSION, E.UNKNOWN_SERVER_ERROR, E.CLUSTER_AUTHORIZATION_FAILED])
-async def test_without_a_list_the_named_groups_follow(sides, code):
-    sides.errors = {"groups": code}
+FAILURES = [
+    E.UNKNOWN_SERVER_ERROR,
+    E.INVALID_REQUEST,
+    E.POLICY_VIOLATION,
+    E.CLUSTER_AUTHORIZATION_FAILED,
+    E.GROUP_AUTHORIZATION_FAILED,
+    E.NETWORK_EXCEPTION,
+]
+
+
+@pytest.mark.parametrize(("code", "pattern"), [(E.UNSUPPORTED_VERSION, "b.*"), *[(each, "audit") for each in FAILURES]])
+async def test_without_a_list_the_named_groups_follow(sides, code, pattern):
+    sides.errors, sides.link = {"groups": code}, sides.new_follower(groups=("audit", pattern))
     assert await sides.round() == await sides.round(LASTING_S) == []
     assert list(sides.stored) == ["audit"]
     verdict = await sides.verdict()
@@ -228,14 +241,25 @@ async def test_without_find_coordinator_an_unlisted_group_is_looked_for_at_every
     assert (await sides.verdict()).waits
 
 
-@pytest.mark.parametrize("method", ["groups", "committed"])
-async def test_a_promotion_does_not_believe_the_first_refusal(sides, method):
-    sides.errors = {method: E.UNKNOWN_SERVER_ERROR}
-    assert (await sides.verdict()).waits
-    sides.now += REFUSED_S
+@pytest.mark.parametrize("code", FAILURES)
+@pytest.mark.parametrize(("method", "option"), [("groups", "--groups"), ("committed", "--exclude-groups")])
+async def test_a_failure_holds_up_a_promotion_however_long_it_lasts(sides, method, option, code):
+    sides.errors = {method: code}
+    await sides.round()
+    assert await sides.round(10 * LASTING_S)
     verdict = await sides.verdict()
-    assert verdict.notes
-    assert not verdict.waits
+    assert option in verdict.waits[0]
+    assert not verdict.notes
+
+
+@pytest.mark.parametrize("code", FAILURES)
+async def test_configs_that_were_never_read_hold_up_a_promotion(sides, code):
+    await sides.round()
+    sides.errors = {"configs": code}
+    await sides.link.follow_configs()
+    sides.now += 10 * LASTING_S
+    assert await sides.link.follow_configs()
+    assert sides.link.of_configs.waits
 
 
 @pytest.mark.parametrize("method", ["groups", "committed"])
@@ -251,14 +275,12 @@ async def test_a_request_that_has_worked_is_waited_for_even_after_a_change_of_th
     assert not verdict.notes
 
 
-async def test_an_api_that_the_source_withdraws_is_given_up_after_a_while(sides):
+async def test_an_api_that_the_source_withdraws_is_waited_for(sides):
     await sides.round()
     sides.errors = {"committed": E.UNSUPPORTED_VERSION}
     assert (await sides.verdict()).waits
-    sides.now += LASTING_S
-    verdict = await sides.verdict()
-    assert verdict.notes
-    assert not verdict.waits
+    sides.now += 10 * LASTING_S
+    assert (await sides.verdict()).waits
 
 
 async def test_unread_configs_hold_up_a_promotion_and_become_a_problem(sides):

@@ -16,9 +16,8 @@ from typing import Any, Final, NamedTuple
 from raftkafka.broker.access.audit import audit_acls
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.metadata import acl_quota_messages as messages
-from raftkafka.broker.links.controller.metadata.unsupported_apis import is_lacking
 from raftkafka.broker.links.controller.selection import Selection
-from raftkafka.broker.links.source_cluster import Remote
+from raftkafka.broker.links.source_cluster import Remote, is_unsupported
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import AddAcl, Command, RemoveAcl
 from raftkafka.metadata.decide import link_rights as decide
@@ -32,6 +31,7 @@ from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.rights import AclBinding, AclResourceType
 from raftkafka.model.slices import sliced
 from raftkafka.model.source_rights import SourceAcls, SourceQuotas
+from raftkafka.model.topics import SCHEMAS_TOPIC, SUBJECT_PREFIX
 
 VOTERS_MAX: Final = 5
 """Of the source's brokers, those with the lowest ids are asked."""
@@ -82,16 +82,11 @@ class AclsAndQuotas:
         return await self._follow(_QUOTAS)
 
     async def finish(self) -> list[str]:
-        """For a promotion: follow once more, and return what differs."""
+        """For a promotion: follow once more, and return what differs. It fails if a list cannot be read."""
         differences = []
         for kind in (_ACLS, _QUOTAS):
-            try:
-                differences += await self._follow(kind, is_final=True)
-                differences += self._notes[kind]
-            except ApiError as error:
-                if error.code is not ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
-                    raise
-                differences.append(str(error))
+            differences += await self._follow(kind, is_final=True)
+            differences += self._notes[kind]
         return differences
 
     def _follows(self, kind: _Kind) -> bool:
@@ -106,7 +101,7 @@ class AclsAndQuotas:
             try:
                 theirs = await self._read(kind, cluster_id)
             except ApiError as error:
-                self._note_unless_failure(kind, error)
+                self._note_unless_failure(kind, error, is_final=is_final)
                 return []
             commands, differences = await in_slices(self._planned, self._context.store.image, theirs)
             # One broker's answer is enough only to see that nothing changes.
@@ -120,14 +115,17 @@ class AclsAndQuotas:
         self._notes[kind] = messages.extras(kind.noun, differences)
         return await in_slices(messages.problems, kind.noun, differences)
 
-    def _note_unless_failure(self, kind: _Kind, error: ApiError) -> None:
+    def _note_unless_failure(self, kind: _Kind, error: ApiError, *, is_final: bool) -> None:
         """Make a note if `error` means that the source does not offer the list. Otherwise raise it, with a remedy."""
         opt_out = f"rk link alter --no-{kind.name}"
         if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
             text = f"{error.message}; grant the link's user {kind.operation} on the source's cluster, or use {opt_out}"
             raise ApiError(error.code, text) from error
-        if not is_lacking(error):
-            raise error
+        if not is_final and error.code in (ErrorCode.NETWORK_EXCEPTION, ErrorCode.SASL_AUTHENTICATION_FAILED):
+            raise error  # All duties have this cause, and the status shows it once.
+        if not _is_lacking(kind, error):
+            text = f"the {kind.noun}s do not follow: {error}; to promote without them, use {opt_out}"
+            raise ApiError(error.code, text) from error
         copied = self._context.store.image.copied_rights.get(self._remote.link.name, NOTHING_COPIED)
         if getattr(copied, kind.name) and error.code is not ErrorCode.SECURITY_DISABLED:
             text = f"the source no longer lists its {kind.noun}s; if that stays so, use {opt_out}"
@@ -174,7 +172,8 @@ class AclsAndQuotas:
         if agreed:
             return agreed[0]
         self._remote.prefer_another_broker()
-        raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, f"most brokers of the source do not agree on its {kind.noun}s")
+        text = f"most brokers of the source do not agree on its {kind.noun}s"
+        raise ApiError(ErrorCode.BROKER_NOT_AVAILABLE, f"{text}; if that stays so, use rk link alter --no-{kind.name}")
 
     def _planned(self, image: Image, theirs: _Theirs) -> tuple[list[Command], decide.Differences[Any]]:
         """The commands that bring `image` in line with the source, and how the two differ. May pause."""
@@ -189,7 +188,8 @@ class AclsAndQuotas:
         if self._selection.has_acl(acl):
             return True
         is_topic = acl.resource_type == AclResourceType.TOPIC
-        return is_topic and has_mirror(self._context.store.image, self._remote.link.name, acl.resource_name)
+        topic = SCHEMAS_TOPIC if acl.resource_name.startswith(SUBJECT_PREFIX) else acl.resource_name
+        return is_topic and has_mirror(self._context.store.image, self._remote.link.name, topic)
 
     def _audited(self, theirs: _Theirs, image: Image) -> list[Command]:
         """The commands to commit. ACLs are logged when they are proposed, because the outcome may stay unknown."""
@@ -244,16 +244,24 @@ class AclsAndQuotas:
         if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
             effects = []
             if self._follows(kind):
-                effects.append(f"no {kind.noun}s follow")
+                effects.append(f"no {kind.noun}s follow, a promotion is refused without --no-{kind.name}")
             if kind is _ACLS:
                 effects.append("groups that it may not describe go unnoticed")
             text = f"the link's user lacks the right {kind.operation} on the cluster, so {', and '.join(effects)}"
             return [("rights", text)]
         if not self._follows(kind):
             return []
-        if not is_lacking(error):
-            return [(kind.name, f"{kind.noun}s cannot be examined now: {error}")]
+        if not _is_lacking(kind, error):
+            text = (
+                f"{kind.noun}s cannot be examined now, and a promotion waits for them unless you use --no-{kind.name}"
+            )
+            return [(kind.name, f"{text}: {error}")]
         return [(kind.name, each) for each in _unlisted(kind, error)]
+
+
+def _is_lacking(kind: _Kind, error: ApiError) -> bool:
+    """Whether the source itself says that it has no such list."""
+    return is_unsupported(error) or (kind is _ACLS and error.code is ErrorCode.SECURITY_DISABLED)
 
 
 def _is_same(kind: _Kind, one: _Theirs, other: _Theirs) -> bool:

@@ -1,7 +1,7 @@
 """Judges the failures of one kind of request about groups: is each a note, a problem, or a reason for a promotion to wait?
 
-Layer 3, pure. Invariant: a failure that may pass is never taken for something that the source does not offer, because a
-promotion would then go ahead without those offsets. No problem is kept here. The duty enters them into the node's table.
+Layer 3, pure. Invariant: every failure holds up a promotion, unless the source says that it lacks the request, or the
+link's options do without it. No problem is kept here. The duty enters them into the node's table.
 """
 
 from __future__ import annotations
@@ -9,17 +9,20 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from typing import Final, NamedTuple
 
-from raftkafka.broker.links.controller.metadata.unsupported_apis import is_lacking
 from raftkafka.broker.links.controller.summaries import named
+from raftkafka.broker.links.source_cluster import is_unsupported
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced
 
 LASTING_S: Final = 15.0
 """A failure that may pass has lasted if it is this old. Each group counts alone, so a series of short ones never does."""
-REFUSED_S: Final = 5.0
-"""A promotion waits this long before it believes that a request which has never worked is not offered."""
 CAUSES_SHOWN: Final = 5
 CAUSE_CHARS: Final = 500
+WITHOUT_GROUPS: Final = "to promote without a group, use rk link alter --exclude-groups, or --groups '' for all"
+WITHOUT_LIST: Final = "to promote without the list, name each group in full with rk link alter --groups"
+
+_VAGUE: Final = (ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.INVALID_REQUEST, ErrorCode.UNSUPPORTED_VERSION)
+"""Clients do not retry these, but a broker that starts or stops can cause them."""
 
 Effect = Callable[[Collection[str]], str]
 """Says what a failure means for some groups."""
@@ -33,8 +36,6 @@ class Verdict(NamedTuple):
     problems: tuple[str, ...] = ()
     waits: tuple[str, ...] = ()
     """What holds up a promotion."""
-    losses: tuple[str, ...] = ()
-    """What a promotion goes ahead without, and reports beside the notes."""
 
 
 def joined(*verdicts: Verdict) -> Verdict:
@@ -43,13 +44,7 @@ def joined(*verdicts: Verdict) -> Verdict:
         notes=tuple([each for verdict in verdicts for each in verdict.notes]),
         problems=tuple([each for verdict in verdicts for each in verdict.problems]),
         waits=tuple([each for verdict in verdicts for each in verdict.waits]),
-        losses=tuple([each for verdict in verdicts for each in verdict.losses]),
     )
-
-
-def may_be_lacking(error: ApiError) -> bool:
-    """Whether a source that does not offer a request to this user could answer with this error."""
-    return is_lacking(error) or error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
 
 
 def offsets_stay(groups: Collection[str]) -> str:
@@ -67,10 +62,12 @@ def sentences(effect: Effect, causes: Mapping[str, str]) -> tuple[str, ...]:
 
 
 class FailureJudge:
-    """Judges one kind of request by whether it has ever worked, and by how long it has failed for each group."""
+    """Judges one kind of request. `way_out` names the option with which a promotion does without it."""
 
-    def __init__(self, effect: Effect, *, has_worked: bool = False) -> None:
+    def __init__(self, effect: Effect, *, way_out: str = WITHOUT_GROUPS, has_worked: bool = False) -> None:
         self.has_worked = has_worked
+        """A source that has served the request has something to lose, even if it now calls it unsupported."""
+        self._way_out = way_out
         self._effect = effect
         self._failing_since: dict[str, float] = {}
 
@@ -85,35 +82,20 @@ class FailureJudge:
         notes = {}
         problems = {}
         waits = {}
-        losses = {}
         for name, error in sliced(failures.items()):
             cause = _cause(name, error)
-            lasted_s = now - failing_since[name]
-            doubt_s = self._doubt_s(error)
-            if doubt_s is not None:
+            if is_unsupported(error) and not self.has_worked:
                 notes[name] = cause
-                if lasted_s < doubt_s:
-                    waits[name] = cause
-            elif error.code is ErrorCode.GROUP_AUTHORIZATION_FAILED:
+                continue
+            waits[name] = cause
+            may_pass = error.code.retriable or error.code in _VAGUE
+            if now - failing_since[name] >= LASTING_S or not may_pass:
                 problems[name] = cause
-                losses[name] = cause
-            else:
-                waits[name] = cause
-                may_pass = error.code.retriable or is_lacking(error)
-                if lasted_s >= LASTING_S or not may_pass:
-                    problems[name] = cause
         return Verdict(
             notes=sentences(self._effect, notes),
             problems=sentences(self._effect, problems),
-            waits=sentences(self._effect, waits),
-            losses=sentences(self._effect, losses),
+            waits=tuple([f"{each}; {self._way_out}" for each in sentences(self._effect, waits)]),
         )
-
-    def _doubt_s(self, error: ApiError) -> float | None:
-        """How long the error must last to mean that the source does not offer the request. None if it never does."""
-        if error.code is ErrorCode.UNSUPPORTED_VERSION:
-            return LASTING_S if self.has_worked else 0.0
-        return REFUSED_S if may_be_lacking(error) and not self.has_worked else None
 
 
 def _cause(name: str, error: ApiError) -> str:

@@ -17,7 +17,6 @@ from raftkafka.broker.links.controller.metadata import offset_sending
 from raftkafka.broker.links.controller.metadata.group_failures import (
     FailureJudge,
     Verdict,
-    may_be_lacking,
     offsets_stay,
     sentences,
 )
@@ -82,13 +81,13 @@ class Groups:
     def notes(self) -> list[str]:
         return [*self._notes, *self.of_configs.notes]
 
-    @property
-    def hidden_notes(self) -> tuple[str, ...]:
-        cause = "the link's user may no longer describe it at the source"
-        return sentences(offsets_stay, dict.fromkeys(self._reader.hidden, cause))
+    def is_spared(self, gap: ApiError) -> bool:
+        """As `GroupReader.is_spared`."""
+        return self._reader.is_spared(gap)
 
     def succeed(self, before: Groups) -> None:
-        """Remember which requests the source has served under the link's earlier settings."""
+        """Remember which requests the source has served under the link's earlier settings, and what it hides."""
+        self._reader.hidden = dict(before._reader.hidden)
         self._configuring.has_worked = before._configuring.has_worked
         for request, judge in self._reader.judges.items():
             judge.has_worked = before._reader.judges[request].has_worked
@@ -119,9 +118,8 @@ class Groups:
             else:
                 others[name] = error
         of_storing = self._storing.judge(others, began=began, now=self._now())
-        self._notes = [*reading.verdict.notes, *self.hidden_notes, *sentences(_left_alone, in_use)]
-        # Our own coordinators offer the request, so even what looks like its absence is a problem.
-        return [*reading.verdict.problems, *of_storing.problems, *of_storing.notes]
+        self._notes = [*reading.verdict.notes, *self._reader.hidden_notes, *sentences(_left_alone, in_use)]
+        return [*reading.verdict.problems, *of_storing.problems]
 
     async def read(self, cluster: SourceCluster, *, stable_in: Collection[str] = ()) -> Reading:
         """The selected groups with their offsets. Those in the topics of `stable_in` must not await a transaction."""
@@ -207,17 +205,10 @@ class Groups:
                     yield from decide.configure_group(image, name, own, settings, partial(note_refusal, name))
 
         def judge() -> list[str]:
-            final = {}
-            others = {}
-            for name, answer in sliced(found.items()):
-                if isinstance(answer, ApiError) and _is_final(answer):
-                    final[name] = f"the source answers {answer.code.name}"
-                else:
-                    others[name] = answer
-            verdict = self._configuring.judge(others, began=began, now=self._now())
+            verdict = self._configuring.judge(found, began=began, now=self._now())
             notes = verdict.notes + sentences(_configs_stay, refusals_of_streams)
-            self.of_configs = Verdict(notes=notes, waits=verdict.waits, losses=verdict.losses)
-            return [*verdict.problems, *sentences(_configs_stay, final | refusals)]
+            self.of_configs = Verdict(notes=notes, waits=verdict.waits)
+            return [*verdict.problems, *sentences(_configs_stay, refusals)]
 
         if await in_slices(list, plan(self._context.store.image)):
             await self._context.commit(plan)
@@ -244,13 +235,6 @@ def _storable(
 def _copied(topic: Topic, partitions: list[CopiedOffset]) -> CopiedTopic:
     assert topic.mirror is not None
     return CopiedTopic(topic_id=topic.topic_id, mirror_epoch=topic.mirror.epoch, partitions=tuple(partitions))
-
-
-def _is_final(error: ApiError) -> bool:
-    """Whether waiting does not help with this refusal to tell a group's configs. It then does not hold up a promotion."""
-    if error.code.retriable:
-        return False
-    return error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED or not may_be_lacking(error)
 
 
 def _configs_stay(groups: Collection[str]) -> str:

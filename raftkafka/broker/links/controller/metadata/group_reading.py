@@ -13,14 +13,16 @@ from typing import Final, NamedTuple
 
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.links.controller.metadata.group_failures import (
+    WITHOUT_GROUPS,
+    WITHOUT_LIST,
     FailureJudge,
     Verdict,
     joined,
-    may_be_lacking,
     offsets_stay,
+    sentences,
 )
 from raftkafka.broker.links.controller.selection import Selection
-from raftkafka.broker.links.source_cluster import Remote
+from raftkafka.broker.links.source_cluster import Remote, is_unsupported
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced
@@ -30,6 +32,8 @@ from raftkafka.ports.source import GroupOffsets, SourceCluster, SourceGroup
 LOOKUPS_AT_ONCE: Final = 32
 LOOKUPS_IN_A_ROW: Final = 4
 """Only more groups than this are looked up side by side."""
+
+_OF_ALL_LOOKUPS: Final = (ErrorCode.NETWORK_EXCEPTION, ErrorCode.REQUEST_TIMED_OUT, ErrorCode.UNSUPPORTED_VERSION)
 
 _Groups = dict[str, SourceGroup]
 _Read = dict[str, GroupOffsets | ApiError]
@@ -58,7 +62,7 @@ class GroupReader:
         self.hidden: dict[str, None] = {}
         """The groups that have had offsets, and that the link's user may no longer describe."""
         self.judges = {
-            "ListGroups": FailureJudge(_list_is_incomplete),
+            "ListGroups": FailureJudge(_list_is_incomplete, way_out=WITHOUT_LIST),
             "FindCoordinator": FailureJudge(offsets_stay),
             "OffsetFetch": FailureJudge(offsets_stay),
             "DescribeShareGroupOffsets": FailureJudge(offsets_stay),
@@ -75,7 +79,7 @@ class GroupReader:
         # While a group moves, two coordinators or none may list it.
         unlisted = {name: each._replace(has_members=False) for name, each in self.known.items() if name not in groups}
         # Without a list, only the patterns that are plain names can be tried.
-        names = self._selection.named_groups if any(map(may_be_lacking, gaps)) else []
+        names = self._selection.named_groups if any(map(self._tries_names, gaps)) else []
         guessed = {name: SourceGroup(-1) for name in names if name not in groups and name not in unlisted}
         lookups = await self._locate(doubtful | unlisted | guessed, groups)
 
@@ -84,18 +88,19 @@ class GroupReader:
         shares = {name: groups[name]._replace(kind="share") for name in guessed if _is_absent(found.get(name))}
         groups |= shares
         found |= await self._remote.source.committed(shares, stable_in=stable_in)
-        lost = {name: each for name, each in unlisted.items() if _may_lack_lookups(lookups[name])}
+        lost = {name: each for name, each in unlisted.items() if _lacks_lookups(lookups[name])}
         if lost:
             found |= await self._ask_everywhere(cluster, lost, groups, stable_in)
         unlocated = {name: each for name, each in lookups.items() if each is None or name not in found}
         twice = ApiError(ErrorCode.NOT_COORDINATOR, "several brokers of the source list it")
-        unlocated |= {name: twice for name in doubtful if _may_lack_lookups(lookups[name])}
+        unlocated |= {name: twice for name in doubtful if _lacks_lookups(lookups[name])}
 
         def conclude() -> Reading:
             refusals = {name: each for name, each in unlocated.items() if each is not None}
             reading = Reading(groups=groups, offsets={}, refusals=refusals, gaps=gaps)
             by_request: dict[str, dict[str, object]] = {each: {} for each in self.judges}
-            by_request["ListGroups"].update(listings)
+            spared = {name: str(each) for name, each in listings.items() if each and self.is_spared(each)}
+            by_request["ListGroups"].update({name: each for name, each in listings.items() if name not in spared})
             by_request["FindCoordinator"].update(unlocated)
             for name, offsets in sliced(found.items()):
                 request = "DescribeShareGroupOffsets" if groups[name].kind == "share" else "OffsetFetch"
@@ -107,9 +112,29 @@ class GroupReader:
                     self.known.pop(name, None)
                     self.hidden[name] = None
             verdicts = [self.judges[key].judge(each, began=began, now=self._now()) for key, each in by_request.items()]
-            return reading._replace(verdict=joined(*verdicts))
+            self.hidden = {name: None for name in sliced(self.hidden) if self._selection.has_group(name)}
+            others = Verdict(
+                notes=sentences(_list_is_incomplete, spared),
+                waits=tuple([f"{each}; {WITHOUT_GROUPS}" for each in self.hidden_notes]),
+            )
+            return reading._replace(verdict=joined(*verdicts, others))
 
         return await in_slices(conclude)
+
+    @property
+    def hidden_notes(self) -> tuple[str, ...]:
+        cause = "the link's user may no longer describe it at the source"
+        return sentences(offsets_stay, dict.fromkeys(self.hidden, cause))
+
+    def is_spared(self, gap: ApiError) -> bool:
+        """Whether the link does without this list, because it names all its groups and asks for each of them."""
+        return self._selection.names_all_groups and self._tries_names(gap)
+
+    def _tries_names(self, gap: ApiError) -> bool:
+        """A lookup can create the source's offsets topic, so a list that is about to come is waited for instead."""
+        if gap.code is ErrorCode.NETWORK_EXCEPTION:
+            return self._selection.names_all_groups
+        return not gap.code.retriable
 
     async def _list(self, cluster: SourceCluster) -> tuple[_Groups, _Groups, _Outcomes]:
         """The selected groups, those that several brokers list, and the outcome at each broker."""
@@ -154,7 +179,7 @@ class GroupReader:
                         continue
                     except ApiError as error:
                         outcomes[name] = error
-                        if error.code in (ErrorCode.NETWORK_EXCEPTION, ErrorCode.UNSUPPORTED_VERSION):
+                        if error.code in _OF_ALL_LOOKUPS:
                             silence = error  # No broker answers, so the other groups would only wait as long.
                 groups.pop(name, None)
 
@@ -195,9 +220,9 @@ def has_all_coordinators(cluster: SourceCluster) -> bool:
     return topic is None or all(each.node_id in cluster.brokers for each in topic.leaders)
 
 
-def _may_lack_lookups(outcome: ApiError | None) -> bool:
-    """Whether the source may not offer FindCoordinator."""
-    return outcome is not None and may_be_lacking(outcome)
+def _lacks_lookups(outcome: ApiError | None) -> bool:
+    """Whether the source does not offer FindCoordinator."""
+    return outcome is not None and is_unsupported(outcome)
 
 
 def _is_absent(answer: GroupOffsets | ApiError | None) -> bool:

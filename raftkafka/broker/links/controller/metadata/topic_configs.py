@@ -6,16 +6,15 @@ Invariant: what the source does not tell changes no config here, and never makes
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.metadata import tiering
 from raftkafka.broker.links.controller.metadata.config_translation import mirrored_configs
-from raftkafka.broker.links.controller.metadata.unsupported_apis import is_lacking
 from raftkafka.broker.links.controller.status.lag import Progress, partition_keys
-from raftkafka.broker.links.source_cluster import Remote
+from raftkafka.broker.links.source_cluster import Remote, is_unsupported
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import AlterTopicConfigs
 from raftkafka.metadata.decide import links as decide
@@ -35,6 +34,8 @@ TOPICS_PER_DECISION: Final = 100
 KEEPS_ALL: Final = {"cleanup.policy": "delete", "retention.bytes": "-1", "retention.ms": "-1"}
 """These stand in for values of the source that are unknown. Our defaults could delete records after a promotion."""
 
+WITHOUT_CONFIGS: Final = "to promote without them, add the topic to rk link alter --exclude-topics; it stays mirrored"
+
 _FOR_WRITERS: Final = ("max.message.bytes", "min.insync.replicas")
 _NEWER: Final = [name for name, each in TOPIC_CONFIGS.items() if LINKS < each.since_level != TIERING]
 """`mirrored_configs` leaves these out, because a cluster with links may be too old for them."""
@@ -52,6 +53,13 @@ class Translation(NamedTuple):
     notes: list[str]
 
 
+def holds_up_mirror(error: ApiError) -> bool:
+    """Whether a new mirror waits for its configs. Otherwise it begins with KEEPS_ALL, and only a promotion waits."""
+    if error.code is ErrorCode.REQUEST_TIMED_OUT:
+        return False  # The source may never answer this request.
+    return error.code.retriable or error.code.name.endswith(("AUTHORIZATION_FAILED", "AUTHENTICATION_FAILED"))
+
+
 def translated(told: Told, settings: LogSettings, held: Mapping[str, str], *, level: int, is_new: bool) -> Translation:
     """The configs that a mirror should have.
 
@@ -60,7 +68,7 @@ def translated(told: Told, settings: LogSettings, held: Mapping[str, str], *, le
     Raises:
         ApiError: `told` is a failure that waiting or an ACL can end.
     """
-    if isinstance(told, ApiError) and not is_lacking(told):
+    if isinstance(told, ApiError) and holds_up_mirror(told):
         raise told
     theirs = {} if isinstance(told, ApiError) else told
     configs, refusals = _settable(theirs, settings, level)
@@ -158,12 +166,12 @@ class TopicConfigs:
         """The topics whose configs were held up in the last round. Only a second round makes that a problem."""
 
     async def read(self, names: Sequence[str]) -> Mapping[str, Told]:
-        """Raises ApiError, unless the source does not offer the request."""
+        """Raises ApiError if the failure holds up a new mirror."""
         source = await self._remote.open()
         try:
             return await source.configs(ResourceType.TOPIC, names)
         except ApiError as error:
-            if not is_lacking(error):
+            if holds_up_mirror(error):
                 raise
             return dict.fromkeys(names, error)
 
@@ -200,8 +208,14 @@ class TopicConfigs:
             self.problems.pop(name, None)
             self.notes.pop(name, None)
 
+    async def finish(self, topics: Sequence[Topic], *, may_go_without: Callable[[str], bool]) -> None:
+        """For a promotion: follow once more. Raises ApiError if configs stay behind that a topic must not go without."""
+        for name, error in (await self.follow(topics)).items():
+            if not may_go_without(name):
+                raise ApiError(error.code, f"the configs of topic {name!r} do not follow: {error}; {WITHOUT_CONFIGS}")
+
     async def follow(self, topics: Sequence[Topic]) -> dict[str, ApiError]:
-        """Return why the configs of some topics may be outdated, unless a note says so. Raises ApiError."""
+        """Return why the configs of some topics may be outdated, unless the source lacks the request. Raises ApiError."""
         unread: dict[str, ApiError] = {}
         for at in range(0, len(topics), TOPICS_PER_DECISION):
             some = topics[at : at + TOPICS_PER_DECISION]
@@ -236,8 +250,11 @@ class TopicConfigs:
             name = topic.name
             ours = image.topics.get(topic.topic_id)
             theirs = cluster.topics[name]
+            answer = told[name]
+            if isinstance(answer, ApiError) and not is_unsupported(answer):
+                unread[name] = answer
             try:
-                translation = self._translated(name, told[name], (ours or topic).configs, is_new=False)
+                translation = self._translated(name, answer, (ours or topic).configs, is_new=False)
             except ApiError as error:
                 unread[name] = error
                 self.problems[name] = str(error)

@@ -86,7 +86,7 @@ class PlannedPromotion(Promotion):
                 raise not_yet(f"{offsets_stay([name])}: {error.message}")
         self._group_count = sum(each is None for each in outcomes.values())
         # These come first, because a report cuts off a long list of notes.
-        self._notes[:0] = [*reading.verdict.notes, *reading.verdict.losses, *groups.hidden_notes]
+        self._notes[:0] = reading.verdict.notes
         self._notes += _notes_on_groups(reading, outcomes, {each.name for each in sealed})
 
 

@@ -48,5 +48,5 @@ def _note_unread(found: Findings, settings: LinkSettings, error: ApiError) -> No
     if settings.copies_quotas:
         wanted.append("quotas")
     if wanted:
-        text = f"{' and '.join(wanted)} cannot be examined, and may not follow: {error.message}"
+        text = f"{' and '.join(wanted)} cannot be examined, and a promotion waits for them: {error.message}"
         found.note(wanted[0].lower(), text)

@@ -9,9 +9,10 @@ from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.metadata.config_translation import mirrored_configs, number_of, untold_configs
 from raftkafka.broker.links.controller.metadata.tiering import tiering_of
-from raftkafka.broker.links.controller.metadata.unsupported_apis import is_lacking
+from raftkafka.broker.links.controller.metadata.topic_configs import WITHOUT_CONFIGS, holds_up_mirror
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.broker.links.controller.survey.topics import OLD_FORMAT
+from raftkafka.broker.links.source_cluster import is_unsupported
 from raftkafka.metadata.decide.mirror_replicas import broker_count
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -49,8 +50,11 @@ def examine(
 
 
 def _unread(found: Findings, name: str, error: ApiError, *, is_of_all: bool) -> None:
-    if error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED or not (is_of_all or is_lacking(error)):
+    if error.code is ErrorCode.TOPIC_AUTHORIZATION_FAILED or (not is_of_all and holds_up_mirror(error)):
         found.refused(name, error, "DescribeConfigs")
+    elif not is_unsupported(error):
+        text = f"the source does not tell its configs ({error.code.name}), and a promotion waits for them"
+        found.note("config", f"{text}; {WITHOUT_CONFIGS}", topic=name)
     else:
         text = f"the source does not tell its configs ({error.code.name}), so retention, compaction and the limits"
         found.note("config", f"{text} of sizes and timestamps do not follow; {_BY_HAND}", topic=name)

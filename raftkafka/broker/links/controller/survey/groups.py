@@ -8,9 +8,10 @@ from typing import Final, NamedTuple
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.link_controller import LinkController
-from raftkafka.broker.links.controller.metadata.group_failures import may_be_lacking
+from raftkafka.broker.links.controller.metadata.group_failures import WITHOUT_GROUPS, WITHOUT_LIST
 from raftkafka.broker.links.controller.metadata.group_offsets import Reading
 from raftkafka.broker.links.controller.survey.findings import Findings
+from raftkafka.broker.links.source_cluster import is_unsupported
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.decide.available_brokers import available_brokers
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -61,7 +62,7 @@ def count(reading: Reading, topics: Collection[str]) -> int:
 def examine(found: Findings, controller: LinkController, reading: Reading) -> None:
     """Note the groups whose offsets do not follow, or that cannot run here. May pause."""
     context = controller.context
-    _unread(found, reading)
+    _unread(found, controller, reading)
     for name in controller.selection.named_groups:
         if name not in reading.groups and "." not in name and not reading.gaps:
             found.note("group", "does not exist at the source, or the link's user may not describe it", group=name)
@@ -84,25 +85,25 @@ def examine(found: Findings, controller: LinkController, reading: Reading) -> No
         _offsets_topic(found, context)
 
 
-def _unread(found: Findings, reading: Reading) -> None:
+def _unread(found: Findings, controller: LinkController, reading: Reading) -> None:
     for gap in reading.gaps:
-        if may_be_lacking(gap):
+        if is_unsupported(gap) or controller.groups.is_spared(gap):
             text = f"the source does not list its groups ({gap.code.name}), so only those that the patterns name in full follow"
             found.note("group", text)
         else:
-            waits = "" if gap.code is ErrorCode.GROUP_AUTHORIZATION_FAILED else ", and a promotion waits for it"
-            found.note("group", f"the list of groups may be incomplete{waits}: {gap}")
+            text = f"the list of groups may be incomplete, and a promotion waits for it: {gap}"
+            found.note("group", f"{text}; {WITHOUT_LIST}")
     for name, refusal in sliced(reading.refusals.items()):
         if refusal.code is ErrorCode.GROUP_AUTHORIZATION_FAILED:
-            found.note("rights", "the link's user lacks the right Describe, so no offsets follow", group=name)
-        elif may_be_lacking(refusal):
+            text = "the link's user lacks the right Describe, so no offsets follow, and a promotion waits for them"
+            found.note("rights", f"{text}; {WITHOUT_GROUPS}", group=name)
+        elif is_unsupported(refusal):
             found.note(
                 "group", f"the source does not tell its offsets ({refusal.code.name}), so none follow", group=name
             )
         else:
-            found.note(
-                "group", f"cannot be examined now ({refusal.code.name}), and a promotion waits for it", group=name
-            )
+            text = f"cannot be examined now ({refusal.code.name}), and a promotion waits for it"
+            found.note("group", f"{text}; {WITHOUT_GROUPS}", group=name)
 
 
 def _why_not_served(kind: str, settings: GroupSettings) -> str | None:
@@ -141,8 +142,9 @@ def examine_configs(
             list(decide.configure_group(context.store.image, name, own, context.live.file.groups, refusals.append))
         elif theirs.code is ErrorCode.GROUP_AUTHORIZATION_FAILED:
             text = "the link's user lacks the right DescribeConfigs, so no group configs follow"
-            found.note("rights", text, group=name)
+            found.note("rights", f"{text}, and a promotion waits for them", group=name)
         else:
-            refusals.append(f"the source does not tell them ({theirs.code.name})")
+            waits = "" if is_unsupported(theirs) else ", and a promotion waits for them"
+            refusals.append(f"the source does not tell them ({theirs.code.name}){waits}")
         for refusal in refusals:
             found.note("group", f"its configs do not follow: {refusal}", group=name)

@@ -10,6 +10,7 @@ from asyncio.tasks import sleep
 from typing import Final
 
 from raftkafka.broker.links.controller.link_controller import LinkController
+from raftkafka.broker.links.controller.metadata.group_failures import WITHOUT_LIST
 from raftkafka.broker.links.controller.promotion.promotion import ANSWER_S
 from raftkafka.broker.links.controller.status import standstills
 from raftkafka.broker.links.controller.status.lag import partition_keys
@@ -130,6 +131,6 @@ def without_groups(found: Findings, error: ApiError, *, waited_s: float) -> None
     if error.code is ErrorCode.REQUEST_TIMED_OUT:
         outcome = "cannot end" if 2 * waited_s > ANSWER_S else f"pauses writers for over {2 * waited_s:g} s, or fails"
         text = f"the source has not told its groups within {waited_s:g} s, so their offsets may not follow"
-        found.note("promotion", f"{text}, and a promotion that reads them {outcome}; {_ADVICE}")
+        found.note("promotion", f"{text}, and a promotion that reads them {outcome}; {_ADVICE}; {WITHOUT_LIST}")
     else:
-        found.note("group", f"the groups cannot be examined, so their offsets may not follow: {error.message}")
+        found.note("group", f"the groups cannot be examined, and a promotion waits for them: {error.message}")
