@@ -10,6 +10,7 @@ from contextlib import asynccontextmanager, closing, suppress
 import pytest
 
 from raftkafka.adapters.stores import bucket
+from raftkafka.adapters.stores.bucket_errors import RefusedError
 from raftkafka.adapters.stores.directory import DirectoryStore
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.ports.object_store import BadObjectError, StoreError
@@ -56,6 +57,9 @@ async def service(scheme, status, code=""):
         (404, "ContainerNotFound", "the bucket does not exist"),
         (400, "AuthorizationHeaderMalformed", "check object.store.region"),
         (503, "SlowDown", "failing or overloaded"),
+        (400, "KMS.NotFoundException", "check object.store.encryption"),
+        (403, "SecondLevelDomainForbidden", "check object.store.virtual.hosted"),
+        (403, "QuotaExceeded", "quota"),
         (405, "", "refuses the request"),
     ],
 )
@@ -65,7 +69,7 @@ async def test_a_refusal_is_explained_without_credentials_and_is_no_missing_obje
         calls = [store.get("a"), store.get("a", range(3)), store.get_versioned("a"), store.put("a", b"x")]
         calls += [store.swap("a", b"x", None), store.delete(["a", "b"]), names_in(store, "a"), store.probe()]
         for error in await asyncio.gather(*calls, return_exceptions=True):
-            assert type(error) is StoreError
+            assert type(error) is (RefusedError if isinstance(error, RefusedError) and status == 403 else StoreError)
             assert cause in str(error)
             assert "made-up" not in "".join(traceback.format_exception(error))
         assert len(calls) <= len(requests) <= 3 * (len(calls) + 2)

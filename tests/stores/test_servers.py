@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import base64
+import hashlib
 import logging
+import subprocess
 
 import pytest
 
@@ -12,7 +15,7 @@ from raftkafka.testing import Cluster
 from tests.stores.contract import check, opened, why_unfit
 from tests.support.certificates import certify
 from tests.support.clusters import eventually
-from tests.support.object_stores import ACCESS_KEY, SECRET_KEY, MinIO, SeaweedFS, isolated
+from tests.support.object_stores import ACCESS_KEY, REGION, SECRET_KEY, MinIO, SeaweedFS, isolated
 from tests.support.tiers import QUICK, TIERED, until_remote
 
 WRONG = {
@@ -54,6 +57,34 @@ async def test_minio_keeps_the_contract_and_a_wrong_setting_is_named(tmp_path, m
         monkeypatch.delenv("AWS_SESSION_TOKEN")
         await opened({key: value for key, value in server.properties().items() if not key.endswith("key")}).probe()
         assert server.objects() == {}
+
+
+def create_locked_bucket(server):
+    """The bucket `locked`, in which no version of an object can be deleted for a day."""
+    rule = "<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>"
+    lock = f"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>{rule}</ObjectLockConfiguration>"
+    digest = base64.b64encode(hashlib.md5(lock.encode(), usedforsecurity=False).digest()).decode()
+    login = ["--aws-sigv4", f"aws:amz:{REGION}:s3", "-u", f"{ACCESS_KEY}:{SECRET_KEY}"]
+    put = ["curl", "-sSf", "--noproxy", "*", "-X", "PUT", *login, "-H", "x-amz-content-sha256:UNSIGNED-PAYLOAD"]
+    url = f"{server.endpoint}/locked"
+    subprocess.run([*put, "-H", "x-amz-bucket-object-lock-enabled:true", url], check=True)
+    headers = ["-H", f"content-md5:{digest}", "-H", "content-type:application/xml"]
+    subprocess.run([*put, *headers, "--data-binary", lock, f"{url}?object-lock="], check=True)
+
+
+@isolated
+async def test_minio_with_object_lock_keeps_the_contract_and_takes_a_tier(tmp_path):
+    with MinIO(tmp_path) as server:
+        await asyncio.to_thread(create_locked_bucket, server)
+        properties = {**QUICK, **server.properties(), "object.store.url": "s3://locked/a"}
+        await check(opened(properties), many=10)
+        async with Cluster(nodes=1, properties=properties) as cluster, Admin(cluster.bootstrap) as admin:
+            await cluster.create_topic("t", configs=TIERED)
+            async with Producer(cluster.bootstrap) as producer:
+                for number in range(30):
+                    await producer.send("t", b"%500d" % number)
+            await until_remote(admin, TopicPartition("t", 0), 30)
+            assert [int(each.value) for each in await cluster.records("t")] == list(range(30))
 
 
 @isolated

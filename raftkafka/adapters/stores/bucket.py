@@ -16,21 +16,35 @@ import obstore
 from obstore.exceptions import BaseError
 
 from raftkafka.adapters.stores.bucket_clients import Client, open_client, without_empty
-from raftkafka.adapters.stores.bucket_errors import ConnectionClosedError, UnmetConditionError, store_error
-from raftkafka.adapters.stores.probe import probe
+from raftkafka.adapters.stores.bucket_errors import (
+    ChecksumRequiredError,
+    ConnectionClosedError,
+    RefusedError,
+    ThrottledError,
+    UnmetConditionError,
+    UnsupportedError,
+    store_error,
+)
+from raftkafka.adapters.stores.probe import CannotFenceError, cannot_fence, is_of_probe, probe
 from raftkafka.model.settings.values import ObjectStoreSettings
 from raftkafka.ports.object_store import BadObjectError, Content, StoreError, Versioned
 
-TIMEOUT_S: Final = 30.0
+TIMEOUT_S: Final = 25.0
 """The limit for one call of obstore, with its retries."""
+SLOWEST_BYTES_PER_S: Final = 100_000
+"""A write may take longer than `TIMEOUT_S`, by the time that its bytes need at this rate."""
 REPEATS: Final = 3
-"""How often a swap or a deletion is repeated after its connection was closed."""
+"""How often a swap or a deletion is repeated after its connection was closed, or after HTTP 429."""
+THROTTLED_PAUSE_S: Final = 1.1
+"""The pause after HTTP 429. Google and R2 allow one write a second to the same name."""
 PAGE_NAMES: Final = 1_000
 """The names in one page of a listing."""
 DELETE_NAMES: Final = {"s3": 250, "az": 250, "gs": 30}
 """The objects that one call deletes, by the URL's scheme. Google has no request that deletes several objects."""
 
 _OBSTORE_ERRORS: Final = (BaseError, OSError, ValueError)
+_NO_TAG: Final = "0" * 32
+"""An ETag that no object has."""
 _T = TypeVar("_T")
 
 
@@ -41,9 +55,15 @@ class BucketStore:
         """`authorities` is PEM text, or empty. A malformed key does not raise here: it fails each call, as a wrong one does."""
         self._url = settings.url.rstrip("/")
         self._endpoint = settings.endpoint
+        self._open = partial(open_client, settings, secret=secret, authorities=authorities)
         self._opened: Client | None = None
         with suppress(*_OBSTORE_ERRORS):
-            self._opened = open_client(settings, secret=secret, authorities=authorities)
+            self._opened = self._open()
+        self._sends_checksums = False
+        self._quotes_tags = True
+        """Whether If-Match has the ETag as the store has sent it. Some releases of Ceph match it only without quotes."""
+        self._why_no_deletions: str | None = None
+        """Set while the probe finds that the store cannot fence."""
 
     def describe(self, name: str) -> str:
         """The URL of an object, for messages."""
@@ -51,7 +71,7 @@ class BucketStore:
 
     async def put(self, name: str, content: Content) -> None:
         """Write an object in one request. A multipart upload that fails would leave parts that no listing shows."""
-        await self._call(name, obstore.put_async(self._client, name, content, use_multipart=False))
+        await self._write(name, content, "overwrite")
 
     async def get(self, name: str, span: range | None = None) -> Content:
         """The object, or those of the bytes in `span` that it has. Raises BadObjectError if it is missing."""
@@ -76,12 +96,14 @@ class BucketStore:
 
     async def swap(self, name: str, content: bytes, version: Any) -> bool:
         """Write the object if it still has `version`, or with None if it is still missing. False if the store refuses."""
-        request = partial(obstore.put_async, self._client, name, content, mode=version or "create")
-        try:
-            await self._call_repeating(name, request)
-        except UnmetConditionError:
+        if await self._write_if(name, content, version, quoted=self._quotes_tags):
+            return True
+        if not (version and self._url.startswith("s3:")):
             return False
-        return True
+        found = await self.get_versioned(name)
+        if found is None or found.version != version:
+            return False
+        return await self._swap_with_other_quoting(name, content, version)
 
     async def list(self, directory: str) -> AsyncIterator[Sequence[str]]:
         """The names of all objects below `directory`, in pages."""
@@ -93,15 +115,27 @@ class BucketStore:
             yield [each["path"] for each in page]
 
     async def delete(self, names: Sequence[str]) -> None:
-        """Delete the objects. Missing ones are no error."""
+        """Delete the objects. Missing ones are no error. If some are refused, the others go, and the error names the first."""
+        if self._why_no_deletions is not None and not all(map(is_of_probe, names)):
+            raise StoreError(f"nothing is deleted, since another cluster might need it: {self._why_no_deletions}")
         scheme, _, _ = self._url.partition(":")
         names_per_call = DELETE_NAMES[scheme]
+        refusals: list[str] = []
         for first in range(0, len(names), names_per_call):
-            await self._delete_together(names[first : first + names_per_call])
+            refusals += await self._delete_together(names[first : first + names_per_call])
+        if len(refusals) > 1:
+            raise StoreError(f"{refusals[0]}; {len(refusals)} objects are refused in all")
+        if refusals:
+            raise StoreError(refusals[0])
 
     async def probe(self) -> None:
-        """Try each kind of request."""
-        await probe(self)
+        """Try each kind of request. If the store cannot fence, only probes may delete until one succeeds (O10)."""
+        try:
+            await probe(self)
+        except CannotFenceError as error:
+            self._why_no_deletions = str(error)
+            raise
+        self._why_no_deletions = None
 
     def close(self) -> None:
         """Nothing to do: the connections close with the last reference."""
@@ -121,33 +155,85 @@ class BucketStore:
         version = without_empty(e_tag=found.meta["e_tag"], version=found.meta["version"])
         return memoryview(await found.bytes_async()), version
 
-    async def _delete_together(self, names: Sequence[str]) -> None:
-        try:
-            await self._call_repeating(names[0], partial(obstore.delete_async, self._client, names))
-        except BadObjectError:
-            # Google and Azure report a missing object, and obstore then skips the others.
-            if len(names) > 1:
-                for name in names:
-                    await self._delete_together([name])
+    async def _write(self, name: str, content: Content, mode: Any) -> None:
+        """Write with a mode of obstore. Checksums are sent once the store has asked for one, since others refuse them."""
 
-    async def _call(self, name: str, request: Awaitable[_T]) -> _T:
+        async def send() -> None:
+            request = obstore.put_async(self._client, name, content, mode=mode, use_multipart=False)
+            await self._call(name, request, sent_bytes=len(content))
+
+        if not self._sends_checksums:
+            with suppress(ChecksumRequiredError):
+                await send()
+                return
+        if not self._sends_checksums:  # A concurrent write may have been faster.
+            self._sends_checksums = True
+            with suppress(*_OBSTORE_ERRORS):
+                self._opened = self._open(checksums=True)
+        await send()
+
+    async def _write_if(self, name: str, content: bytes, version: Any, *, quoted: bool) -> bool:
+        """One conditional write. False if the store says that the condition does not hold."""
+        if version and not quoted and "e_tag" in version:
+            version = {**version, "e_tag": version["e_tag"].strip('"')}
+        try:
+            await _repeating(partial(self._write, name, content, version or "create"))
+        except UnmetConditionError:
+            return False
+        except UnsupportedError:
+            raise cannot_fence(self, "does not implement conditional writes") from None
+        return True
+
+    async def _swap_with_other_quoting(self, name: str, content: bytes, version: Any) -> bool:
+        """Repeat a swap that the store has refused although the object has `version`."""
+        quoted = not self._quotes_tags
+        # A store might ignore a condition that it cannot parse, so it must first refuse a wrong one of this form.
+        if await self._write_if(name, content, {"e_tag": f'"{_NO_TAG}"'}, quoted=quoted):
+            raise cannot_fence(self, "accepts a write for a wrong version")
+        is_written = await self._write_if(name, content, version, quoted=quoted)
+        if is_written:
+            self._quotes_tags = quoted
+        return is_written
+
+    async def _delete_together(self, names: Sequence[str]) -> Sequence[str]:
+        """Return a message for each object that the store refuses to delete. Raises StoreError if the store fails."""
+        try:
+            await _repeating(lambda: self._call(names[0], obstore.delete_async(self._client, names)))
+        except BadObjectError:
+            if len(names) == 1:
+                return []  # Google and Azure report a missing object.
+        except (RefusedError, UnmetConditionError) as error:
+            if len(names) == 1:
+                return [str(error)]
+        else:
+            return []
+        # obstore skips the objects after the first that fails.
+        middle = len(names) // 2
+        return [*await self._delete_together(names[:middle]), *await self._delete_together(names[middle:])]
+
+    async def _call(self, name: str, request: Awaitable[_T], *, sent_bytes: int = 0) -> _T:
         """Await a request of obstore for the object `name`, within the timeout. Raises StoreError."""
         try:
-            async with asyncio.timeout(TIMEOUT_S):
+            async with asyncio.timeout(TIMEOUT_S + sent_bytes / SLOWEST_BYTES_PER_S):
                 return await request
         except _OBSTORE_ERRORS as error:
-            failure = store_error(error, url=self.describe(name), endpoint=self._endpoint)
+            failure = store_error(error, url=self.describe(name), endpoint=self._endpoint, sent_bytes=sent_bytes)
         try:
             raise failure  # Raised outside the handler, it has no context that a traceback could show.
         finally:
             del failure  # Its traceback refers to this frame, and the cycle would keep the caller's buffers.
 
-    async def _call_repeating(self, name: str, request: Callable[[], Awaitable[object]]) -> object:
-        """As `_call`, but again if the connection was closed.
 
-        obstore repeats no swap or deletion in that case, and MinIO closes a connection after each refused swap.
-        """
-        for _ in range(REPEATS):
-            with suppress(ConnectionClosedError):
-                return await self._call(name, request())
-        return await self._call(name, request())
+async def _repeating(call: Callable[[], Awaitable[object]]) -> object:
+    """Make a call again if the connection was closed, or after a pause if the store asks for fewer requests.
+
+    obstore repeats no swap or deletion in the first case, and MinIO closes a connection after each refused swap.
+    """
+    for _ in range(REPEATS):
+        try:
+            return await call()
+        except ConnectionClosedError:
+            continue
+        except ThrottledError:
+            await asyncio.sleep(THROTTLED_PAUSE_S)
+    return await call()

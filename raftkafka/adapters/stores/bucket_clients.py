@@ -12,7 +12,8 @@ from obstore.store import AzureStore, GCSStore, S3Store
 
 from raftkafka.model.settings.values import ObjectStoreSettings
 
-REQUEST_TIMEOUT: Final = "25s"
+REQUEST_TIMEOUT: Final = "10min"
+"""Only a last resort: the caller cancels each request earlier, after a time that depends on its size."""
 RETRIES: Final = 2
 RETRY_WITHIN: Final = timedelta(seconds=12)
 """obstore retries a failed request `RETRIES` times, but begins no retry later than this."""
@@ -20,10 +21,11 @@ RETRY_WITHIN: Final = timedelta(seconds=12)
 Client = S3Store | GCSStore | AzureStore
 
 
-def open_client(settings: ObjectStoreSettings, *, secret: str, authorities: str) -> Client:
+def open_client(settings: ObjectStoreSettings, *, secret: str, authorities: str, checksums: bool = False) -> Client:
     """The client for the URL's scheme. It sends no request yet, and raises obstore's errors for a malformed option.
 
-    `secret` is the secret key, and `authorities` is PEM text. Either may be empty.
+    `secret` is the secret key, and `authorities` is PEM text. Either may be empty. With `checksums`, each write to S3
+    has a checksum header, which Object Lock requires and some stores refuse.
     """
     endpoint = settings.endpoint.rstrip("/")
     _, _, path = settings.url.partition("://")
@@ -39,8 +41,20 @@ def open_client(settings: ObjectStoreSettings, *, secret: str, authorities: str)
     if settings.url.startswith("az:"):
         account = without_empty(endpoint=endpoint, account_name=settings.account)
         return AzureStore(bucket, **shared, **account, **_azure_login(secret))
-    location = without_empty(endpoint=endpoint, aws_endpoint_url_s3=endpoint, region=settings.region)
-    return S3Store(bucket, **shared, **location, **_s3_login(settings.access_key, secret))
+    if settings.virtual_hosted:
+        endpoint = endpoint.replace("://", f"://{bucket}.", 1)  # obstore adds the bucket only to Amazon's own host.
+    location = without_empty(
+        endpoint=endpoint,
+        aws_endpoint_url_s3=endpoint,
+        region=settings.region,
+        virtual_hosted_style_request=settings.virtual_hosted,
+    )
+    writes = without_empty(
+        checksum_algorithm="SHA256" if checksums else "",
+        server_side_encryption=settings.encryption,
+        sse_kms_key_id=settings.kms_key_id,
+    )
+    return S3Store(bucket, **shared, **location, **writes, **_s3_login(settings.access_key, secret))
 
 
 def _azure_login(secret: str) -> dict[str, Any]:

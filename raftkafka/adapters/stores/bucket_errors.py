@@ -16,6 +16,14 @@ from raftkafka.ports.object_store import BadObjectError, StoreError
 _ENDPOINT: Final = "check object.store.endpoint"
 _NO_BUCKET: Final = "NoSuchBucket|ContainerNotFound"
 _CLOSED: Final = "ConnectionReset|BrokenPipe|IncompleteMessage"
+_NO_CHECKSUM: Final = "the bucket demands a checksum with each write, as Object Lock does, and has not accepted one"
+_DENIED: Final = "access is denied; check object.store.secret.key or the platform's identity, and its rights"
+_HELD: Final = "the store refuses to delete it; check the object's hold or retention, and the right to delete"
+_THROTTLED: Final = "the store limits the rate of requests"
+_UNSUPPORTED: Final = "the store does not implement the request"
+_TIMED_OUT: Final = f"no answer in time; {_ENDPOINT}"
+_LARGE_BYTES: Final = 1 << 20
+"""If a write of this size times out, the line may be the cause."""
 _CAUSES: Final = {
     f"{_NO_BUCKET}|InvalidBucketName": "the bucket does not exist; check object.store.url",
     "RequestTimeTooSkewed": "this host's clock differs from the store's",
@@ -23,13 +31,24 @@ _CAUSES: Final = {
     "InvalidAccessKeyId": "the store does not know the key; check object.store.access.key",
     "SignatureDoesNotMatch|AuthenticationFailed": "the signature is refused; check object.store.secret.key",
     "TokenRequest|/latest/api/token|/oauth2/token": "no credentials could be obtained; set object.store.secret.key",
-    "status code: 40[13]": "access is denied; check object.store.secret.key or the platform's identity, and its rights",
-    "status code: (429|5)": "the store is failing or overloaded",
+    "(?i)MissingContentMD5|<Message>[^<]*(content-md5|x-amz-checksum)[^<]* required": _NO_CHECKSUM,
+    "(?i)SecondLevelDomainForbidden|PathStyleDomainForbidden|<Message>[^<]*virtual.host": (
+        "the store wants the bucket in the host name; check object.store.virtual.hosted"
+    ),
+    r"<Code>KMS\.|<Message>[^<]*(KMS|kms:|[Ee]ncryption)": (
+        "the store refuses the encryption; check object.store.encryption and object.store.kms.key.id"
+    ),
+    "<Code>[A-Za-z]*(QuotaExceeded|StorageFull)|status code: 507": "the bucket is full, or has reached its quota",
+    "DeleteObjects request failed|<Code>(BlobImmutable|ObjectUnderActiveHold|RetentionPolicyNotMet)": _HELD,
+    "status code: 40[13]": _DENIED,
+    "status code: 429": _THROTTLED,
+    "status code: 501|<Code>NotImplemented": _UNSUPPORTED,
+    "status code: 5": "the store is failing or overloaded",
     "status code: ": f"the store refuses the request; {_ENDPOINT}",
     "InvalidCertificate": "the endpoint's certificate is not trusted for its name; check object.store.ca.file",
     "InvalidMessage": f"the endpoint does not speak TLS; {_ENDPOINT}",
     "dns error": f"the host name is unknown; {_ENDPOINT}",
-    "TimedOut": f"no answer in time; {_ENDPOINT}",
+    "TimedOut": _TIMED_OUT,
     _CLOSED: f"the store has closed the connection; {_ENDPOINT}",
     "ConnectError|kind: Connect": f"no connection can be made; {_ENDPOINT}",
 }
@@ -47,15 +66,47 @@ class ConnectionClosedError(StoreError):
     """The connection was closed before the response."""
 
 
-def store_error(error: Exception, *, url: str, endpoint: str) -> StoreError:
-    """The error for a failed request for the object at `url`. `endpoint` is empty for the provider's own."""
+class ChecksumRequiredError(StoreError):
+    """The store takes no write without a checksum header."""
+
+
+class RefusedError(StoreError):
+    """The store works, but does not allow this request. It may allow the same for another object."""
+
+
+class ThrottledError(StoreError):
+    """The store asks for fewer requests."""
+
+
+class UnsupportedError(StoreError):
+    """The store does not implement the request, or one of its headers."""
+
+
+_KINDS: Final[dict[str, type[StoreError]]] = {
+    _NO_CHECKSUM: ChecksumRequiredError,
+    _DENIED: RefusedError,
+    _HELD: RefusedError,
+    _THROTTLED: ThrottledError,
+    _UNSUPPORTED: UnsupportedError,
+}
+"""The causes that a caller can act on."""
+
+
+def store_error(error: Exception, *, url: str, endpoint: str, sent_bytes: int = 0) -> StoreError:
+    """The error for a failed request for the object at `url`.
+
+    `endpoint` is empty for the provider's own. `sent_bytes` is the size of the object, if the request writes one.
+    """
     message = "TimedOut" if isinstance(error, TimeoutError) else str(error)
     # obstore raises the same exception for a missing object and a missing bucket.
     if isinstance(error, FileNotFoundError) and not re.search(_NO_BUCKET, message):
         return BadObjectError(f"the object {url} is missing")
 
     where = f"{url} at {endpoint}" if endpoint else url
-    text = f"{where}: {_cause(message)}{_status(message)}"
+    cause = _cause(message)
+    text = f"{where}: {cause}{_hint_for_write(cause, url, sent_bytes)}{_status(message)}"
+    if cause in _KINDS:
+        return _KINDS[cause](text)
     if isinstance(error, AlreadyExistsError | PreconditionError) or "status code: 416" in message:
         return UnmetConditionError(text)
     if re.search(_CLOSED, message):
@@ -68,6 +119,15 @@ def _cause(message: str) -> str:
         if re.search(pattern, message):
             return cause
     return _UNKNOWN_CAUSE
+
+
+def _hint_for_write(cause: str, url: str, sent_bytes: int) -> str:
+    """A further cause that only a write can have, and that the response does not show. It may be empty."""
+    if cause == _DENIED and sent_bytes and url.startswith("s3:"):
+        return "; if the bucket's policy demands encryption, set object.store.encryption"
+    if cause == _TIMED_OUT and sent_bytes >= _LARGE_BYTES:
+        return ", and that this node can send at least 1 Mbit/s to it"
+    return ""
 
 
 def _status(message: str) -> str:

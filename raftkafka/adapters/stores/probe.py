@@ -23,6 +23,23 @@ _DIRECTORY: Final = "probe"
 _NAME: Final = re.compile(rf"{_DIRECTORY}/\d{{10}}-\w{{16}}")
 
 
+class CannotFenceError(StoreError):
+    """The store ignores or lacks conditional writes, so two clusters could both take themselves for the owner (O10)."""
+
+
+def cannot_fence(store: ObjectStore, fault: str) -> CannotFenceError:
+    """The error for a store whose conditional writes have this fault."""
+    remedy = "use a store with conditional puts"
+    return CannotFenceError(
+        f"{store.describe('')} is unfit: it cannot fence a second cluster, because it {fault}; {remedy}"
+    )
+
+
+def is_of_probe(name: str) -> bool:
+    """Whether a probe has written this object."""
+    return _NAME.fullmatch(name) is not None
+
+
 async def probe(store: ObjectStore) -> None:
     """Raise StoreError unless the store is reachable and fit."""
     name = f"{_DIRECTORY}/{int(time.time())}-{secrets.token_hex(8)}"
@@ -30,6 +47,8 @@ async def probe(store: ObjectStore) -> None:
         await _try_and_clean_up(store, name)
     except BadObjectError:
         raise StoreError(f"{store.describe('')} does not keep objects; check its URL and endpoint") from None
+    except CannotFenceError:
+        raise
     except StoreError as error:
         # Without the random name, each attempt has the same message, which the log then does not repeat.
         raise StoreError(str(error).replace(f"/{name}", "")) from None
@@ -62,17 +81,17 @@ async def _try_swaps(store: ObjectStore, name: str) -> None:
     found = await store.get_versioned(name)
     first_version = None if found is None else found.version
     if await store.swap(name, b"again", None):
-        raise _unfit(store, "creates an object that exists already")
+        raise cannot_fence(store, "creates an object that exists already")
     if not await store.swap(name, b"second", first_version):
-        raise _unfit(store, "refuses a conditional write")
+        raise cannot_fence(store, "refuses a conditional write")
     if await store.swap(name, b"third", first_version):
-        raise _unfit(store, "accepts a write for an outdated version")
+        raise cannot_fence(store, "accepts a write for an outdated version")
 
 
 def _abandoned(listed: list[str]) -> list[str]:
     """The objects that old probes have left. Their names sort by time, and other names are not a probe's."""
     oldest_kept = f"{_DIRECTORY}/{int(time.time()) - ABANDONED_S}"
-    return [name for name in listed if name < oldest_kept and _NAME.fullmatch(name)]
+    return [name for name in listed if name < oldest_kept and is_of_probe(name)]
 
 
 def _unfit(store: ObjectStore, fault: str) -> StoreError:

@@ -17,6 +17,7 @@ from typing import Final, NamedTuple, TypeVar
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.object_store.cache import SLOT_BYTES_MIN, Cache, Slot, loaded
 from raftkafka.broker.object_store.rate_limits import Traffic
+from raftkafka.broker.object_store.upload_window import SMALL_BYTES, UploadWindow
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import Offset, TimestampMs, TopicIdPartition
@@ -71,6 +72,7 @@ class Objects:
         """The cache of decoded manifests, pages and indexes."""
         self.uploaded = Traffic()
         self.downloaded = Traffic()
+        self._window = UploadWindow()
 
     async def stop(self) -> None:
         """Cancel the downloads, and close the store."""
@@ -81,9 +83,15 @@ class Objects:
     # Any object, by its full name
 
     async def put(self, name: str, content: Content) -> None:
-        """Write an object, once the rate limit allows it."""
+        """Write an object, once the rate limit and the writes that are running allow it."""
         await self.uploaded.admit(len(content), self._settings().remote_copy_bytes_per_s)
-        await self._put_with_retries(name, content)
+        if len(content) <= SMALL_BYTES:
+            await self._put_with_retries(name, content)
+        else:
+            with self.uploaded.counting_as_progress():
+                await self._window.wait_for_room(len(content))
+            with self._window.sending(len(content)):
+                await self._put_with_retries(name, content)
         self.uploaded.size_bytes += len(content)
         runner.progressed()
 

@@ -336,6 +336,9 @@ class ObjectStoreSettings:
     secret_key: str = field(default="", repr=False)  # object.store.secret.key (ours)
     secret_key_file: Path | None = None  # object.store.secret.key.file (ours)
     ca_file: Path | None = None  # object.store.ca.file (ours)
+    virtual_hosted: bool = False  # object.store.virtual.hosted (ours)
+    encryption: str = ""  # object.store.encryption (ours); empty: the bucket's default
+    kms_key_id: str = ""  # object.store.kms.key.id (ours)
     system_enable: bool | None = None  # remote.log.storage.system.enable; None: whether there is a URL
     cache_bytes: int = 256 << 20  # object.store.cache.bytes (ours)
     delete_delay_ms: int = 86_400_000  # object.store.delete.delay.ms (ours)

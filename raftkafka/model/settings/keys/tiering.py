@@ -41,6 +41,8 @@ _ENDPOINT: Final = _matching(
     "https://HOST[:PORT] or http://HOST[:PORT], without credentials",
 )
 _NAME: Final = _matching(r"[\w.-]+", "a name of letters, digits and ._-")
+_ENCRYPTION: Final = _matching("AES256|aws:kms|aws:kms:dsse", "AES256, aws:kms or aws:kms:dsse")
+_ID: Final = _matching("[!-~]+", "ASCII without spaces")
 _TAKEOVER: Final = _matching("(adopt|keep):([0-9a-f]+|none)", "adopt:TOKEN or keep:TOKEN")
 _RATE: Final = integer(1, INT64_MAX)
 
@@ -71,7 +73,7 @@ KEYS: Final = (
     ),
     _ours("object.store.region", "region", _NAME, "the region of an S3 bucket"),
     _ours("object.store.account", "account", _NAME, "the storage account of an Azure container"),
-    _ours("object.store.access.key", "access_key", _matching("[!-~]+", "ASCII without spaces"), "the id of an S3 key"),
+    _ours("object.store.access.key", "access_key", _ID, "the id of an S3 key"),
     _ours(
         "object.store.secret.key",
         "secret_key",
@@ -80,6 +82,18 @@ KEYS: Final = (
     ),
     _ours("object.store.secret.key.file", "secret_key_file", path, "file with the value of object.store.secret.key"),
     _ours("object.store.ca.file", "ca_file", path, "PEM file with further authorities for the endpoint's certificate"),
+    _ours(
+        "object.store.virtual.hosted", "virtual_hosted", boolean, "puts an S3 bucket's name before the endpoint's host"
+    ),
+    _ours(
+        "object.store.encryption",
+        "encryption",
+        _ENCRYPTION,
+        "the encryption that each write asks of S3: AES256, aws:kms or aws:kms:dsse",
+    ),
+    _ours(
+        "object.store.kms.key.id", "kms_key_id", _ID, "the key for aws:kms and aws:kms:dsse; unset: the store's default"
+    ),
     _ours(
         "object.store.cache.bytes",
         "cache_bytes",
@@ -153,12 +167,28 @@ def check(store: ObjectStoreSettings) -> None:
             parse(text)
         except ValueError as error:
             raise ConfigurationError(f"{key} {error}") from None
-    for _, text in faults(store):
+    for _, text in _access_faults(store):
         raise ConfigurationError(text)
 
 
 def faults(store: ObjectStoreSettings) -> Iterator[tuple[str, str]]:
     """The settings that contradict each other, as pairs of a key and a message."""
+    yield from _access_faults(store)
+    encryption = "object.store.encryption"
+    if store.encryption and store.url and not store.url.startswith("s3:"):
+        # The operator would otherwise believe that the objects are encrypted.
+        yield encryption, f"{encryption}: only S3 takes it; remove it, and let the store encrypt by default"
+    if store.kms_key_id and not store.encryption.startswith("aws:kms"):
+        yield "object.store.kms.key.id", f"object.store.kms.key.id: it needs {encryption}=aws:kms or aws:kms:dsse"
+    if store.virtual_hosted and re.match(r"https?://(\[|[\d.]+(:|/|$))", store.endpoint):
+        yield (
+            "object.store.virtual.hosted",
+            "object.store.virtual.hosted: the endpoint needs a host name, not an address",
+        )
+
+
+def _access_faults(store: ObjectStoreSettings) -> Iterator[tuple[str, str]]:
+    """Those of `faults` that also matter for a store that is only read."""
     access = "object.store.access.key"
     secret = "object.store.secret.key"  # noqa: S105 - the name of a setting
     if store.backup_enable and not store.is_enabled:
