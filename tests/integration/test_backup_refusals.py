@@ -210,6 +210,7 @@ async def test_a_rehearsal_changes_no_object_of_a_running_cluster(tmp_path):
         Admin(live.bootstrap) as admin,
     ):
         await write(live, "t", range(10))
+        await live.kill(1)  # An orderly stop would save the records before the restart.
         await live.restart(1)
 
         async def has_records():

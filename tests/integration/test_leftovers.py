@@ -150,7 +150,7 @@ async def begin_waiting(admin: Admin, directory: Path, **options: str) -> str:
     return await admin.restore_backup(source_in(copy), **options)
 
 
-async def test_nothing_is_left_of_a_saved_topic_a_restore_and_a_verification(tmp_path):
+async def test_nothing_is_left_of_a_saved_topic_a_restore_and_a_verification(tmp_path, monkeypatch):
     """The backup forgets a deleted topic with the last point that has it, and a restore with the next one."""
     store = tmp_path / "objects"
     properties = PROPERTIES | with_backup(store) | {"backup.retention.ms": "600000"}
@@ -181,6 +181,8 @@ async def test_nothing_is_left_of_a_saved_topic_a_restore_and_a_verification(tmp
             topic_ids.add(nodes[0].store.image.topic_ids[f"{GONE}-restored"])
             await admin.delete_topics([GONE, f"{GONE}-restored"])
             await until_saved(admin)
+            # A jump of the clock alone expires no point.
+            monkeypatch.setattr("raftkafka.broker.backup.controller.expiry.Expiry.retention_ms", lambda _: 1)
             await cluster.advance(3_600)
             await until_saved(admin)
             await begin_waiting(admin, store, topic=STAYS, new_name="waits")

@@ -20,6 +20,7 @@ from typing import Final
 from raftkafka.broker.backup.controller.consistent_cut import Cut, take_cut
 from raftkafka.broker.backup.controller.extent_merge import Merged, MergeFailures, merge
 from raftkafka.broker.backup.controller.live_objects import LiveObjects
+from raftkafka.broker.backup.controller.object_check import SUBJECT, ObjectCheck
 from raftkafka.broker.backup.controller.point_chain import PointChain
 from raftkafka.broker.backup.controller.round_requests import RoundRequests
 from raftkafka.broker.backup.controller.trail_edits import before_damage, dated
@@ -90,12 +91,19 @@ class Rounds:
 
     async def run(self) -> None:
         """Repeat the rounds until the task is cancelled."""
+        check_task = background.Tasks()
+        if self._settings.backup_enable:
+            delay_ms = self._settings.delete_delay_ms
+            check = ObjectCheck(self._objects, self._chain, self.replace_damaged, delay_ms=delay_ms)
+            check_task.start(TaskKind.BACKUP_ROUNDS, check.run, of=SUBJECT)
         try:
             await runner.repeat(self._round, every_s=self._pause_s, wake=self.requests.wake)
         finally:
             self.requests.abandon()
             self._merge_failures.forget()
+            check_task.cancel()  # The next wait may be cancelled too.
             await self._merge_task.stop()
+            await check_task.stop()
             self._merge_generation = None
             self._merged = None
 
