@@ -1,6 +1,8 @@
 """An object store in a directory, which all nodes must share. Implements `ports.object_store.ObjectStore`.
 
 Layer 4. It has threads of its own, so a network file system that hangs holds up no log. A write is durable when it returns.
+Invariant: a cluster creates the directory only with its first claim. If it is missing later, its file system is probably not
+mounted, and objects written below the mount point would vanish with the next mount.
 """
 
 from __future__ import annotations
@@ -16,6 +18,7 @@ from typing import Final, TypeVar
 
 from raftkafka.adapters.stores.probe import probe
 from raftkafka.adapters.system.thread_pool import ThreadPool
+from raftkafka.model.tiers import Claim
 from raftkafka.ports.object_store import BadObjectError, Content, StoreError, Versioned
 
 THREADS: Final = 8
@@ -39,6 +42,11 @@ class DirectoryStore:
     def __init__(self, root: Path) -> None:
         self._root = root
         self._threads = ThreadPool(THREADS, "store")
+        self._claim: Callable[[], Claim] | None = None
+
+    def belong_to(self, claim: Callable[[], Claim]) -> None:
+        """From now on, create no directory that the cluster with this claim should have already."""
+        self._claim = claim
 
     def describe(self, name: str) -> str:
         """The URL of an object, for messages."""
@@ -46,7 +54,8 @@ class DirectoryStore:
 
     async def put(self, name: str, content: Content) -> None:
         """Write a whole object durably. Readers see all of it or nothing."""
-        await self._in_thread(name, lambda path: _write(path, content))
+        base = self._base_of_put(name)
+        await self._in_thread(name, lambda path: _write(path, content, base))
 
     async def get(self, name: str, span: range | None = None) -> Content:
         """The object, or those of the bytes in `span` that it has. Raises BadObjectError if it is missing."""
@@ -64,14 +73,16 @@ class DirectoryStore:
 
     async def swap(self, name: str, content: bytes, version: object) -> bool:
         """Write the object if it still has `version`, or with None if it is still missing. False otherwise."""
+        # The cluster's own directory may be created: only a first claim or a takeover expects its object to be missing.
+        base = self._root if self._used_prefix() else None
 
         def swap_under_lock(path: Path) -> bool:
-            _make_directory(self._root)
+            _make_directories(self._root, base)
             with (self._root / LOCK).open("a") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX)
                 if _read(path) != version:
                     return False
-                _write(path, content)
+                _write(path, content, self._root)
                 return True
 
         return await self._in_thread(name, swap_under_lock)
@@ -91,12 +102,31 @@ class DirectoryStore:
         await self._in_thread("", lambda root: _delete(root, inside))
 
     async def probe(self) -> None:
-        """Try each kind of request."""
+        """Try each kind of request, unless the directory is yet to be created by the cluster's first claim."""
+        # A node that has just started may not know the claim yet, so a probe never creates the directory.
+        if self._claim is not None and not self._used_prefix() and await self._in_thread("", _can_be_created):
+            return
         await probe(self)
 
     def close(self) -> None:
         """Cancel the calls that have not begun, without waiting for the others."""
         self._threads.shutdown(wait=False, cancel_futures=True)
+
+    def _used_prefix(self) -> str:
+        """The cluster's directory within the store, or "" if it has not written there yet."""
+        if self._claim is None:
+            return ""
+        claim = self._claim()
+        return claim.prefix if claim.previous else ""
+
+    def _base_of_put(self, name: str) -> Path | None:
+        """The directory that must exist. The root alone proves nothing, because it may be the empty mount point."""
+        if self._claim is None:
+            return None
+        prefix = self._used_prefix()
+        if prefix and name.startswith(f"{prefix}/"):
+            return self._root / prefix
+        return self._root
 
     def _path(self, name: str) -> Path:
         """The file of an object. Names also come from the metadata and from other objects, so they may be wrong."""
@@ -150,18 +180,18 @@ def _read(path: Path, span: range | None = None) -> bytes | None:
         return None
 
 
-def _write(path: Path, content: Content) -> None:
+def _write(path: Path, content: Content, base: Path | None) -> None:
     """Write a file, in several attempts. A deletion removes empty directories, also one that was just made for this file."""
     for _ in range(WRITE_ATTEMPTS - 1):
         with suppress(FileNotFoundError, FileExistsError):
-            _write_once(path, content)
+            _write_once(path, content, base)
             return
-    _write_once(path, content)
+    _write_once(path, content, base)
 
 
-def _write_once(path: Path, content: Content) -> None:
+def _write_once(path: Path, content: Content, base: Path | None) -> None:
     """Write and sync a temporary file, and rename it."""
-    _make_directory(path.parent)
+    _make_directories(path.parent, base)
     # The name differs from the object's only in its suffix, so garbage collection removes what a crash has left.
     unfinished = path.with_suffix(f".tmp{secrets.token_hex(4)}")
     try:
@@ -190,12 +220,29 @@ def _delete(root: Path, names: Sequence[str]) -> None:
                 (root / each).rmdir()
 
 
+def _can_be_created(directory: Path) -> bool:
+    """Whether the directory is missing, and the node may create it."""
+    nearest = next(each for each in (directory, *directory.absolute().parents) if os.path.lexists(each))
+    return nearest != directory and nearest.is_dir() and os.access(nearest, os.W_OK | os.X_OK)
+
+
+def _make_directories(directory: Path, base: Path | None) -> None:
+    """Create a directory and its missing parents, but not `base`. Raises StoreError if that is missing."""
+    if directory.is_dir():
+        return
+    if directory == base:
+        raise StoreError(
+            f"the store's directory {base} is missing, and is not created again; mount its file system, which all "
+            "nodes must share; if its objects are lost for good, create the directory of object.store.url by hand"
+        )
+    _make_directories(directory.parent, base)
+    _make_directory(directory)
+
+
 def _make_directory(directory: Path) -> None:
-    """Create a directory and its missing parents durably."""
-    if not directory.is_dir():
-        _make_directory(directory.parent)
-        directory.mkdir(mode=0o700, exist_ok=True)
-        _sync_directory(directory.parent)
+    """Create a directory durably."""
+    directory.mkdir(mode=0o700, exist_ok=True)
+    _sync_directory(directory.parent)
 
 
 def _sync_directory(directory: Path) -> None:

@@ -6,6 +6,7 @@ remedies, and each prepares the next:
 2. Uploads begin without waiting for the next round, once the records that are only local take a third as much as is free.
    That counts the followers' disks too: only the leader uploads, so only it can let its followers delete segments.
 3. Uploaded segments leave the disk once it has less than twice its reserve free, well before a write is refused.
+   `local_removal.py` first looks for them in the store.
 """
 
 from __future__ import annotations
@@ -14,19 +15,20 @@ import asyncio
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Final, NamedTuple
+from typing import Final
 
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.requests.services import Services
+from raftkafka.broker.tiering.local_removal import LocalRemoval
 from raftkafka.broker.tiering.upload_scheduler import LeaderWork
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.log_dirs import DescribeLogDirs, DescribeLogDirsResponse
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import ApiError, CorruptionError, StorageError
-from raftkafka.model.ids import NodeId
+from raftkafka.model.ids import NodeId, Offset
 from raftkafka.model.slices import sliced
 from raftkafka.ports.peer import SIZES, PeerUnavailableError
 
@@ -43,24 +45,20 @@ FOLLOWER_DELAY_MAX_S: Final = 30.0
 FOLLOWER_TIMEOUT_S: Final = 5.0
 
 
-class _Relief(NamedTuple):
-    """The outcome of one check of a disk."""
-
-    least_free_bytes: int
-    """The free space of the fullest disk among this one and those of the followers."""
-    trimmed: list[Partition]
-    """The partitions whose local log now begins later."""
-
-
 class DiskPressure:
     """The watch over the free space of the disks that have tiered replicas."""
 
     def __init__(
-        self, partitions: Mapping[DiskSpace, Mapping[Partition, None]], leader_work: LeaderWork, services: Services
+        self,
+        partitions: Mapping[DiskSpace, Mapping[Partition, None]],
+        leader_work: LeaderWork,
+        removal: LocalRemoval,
+        services: Services,
     ) -> None:
         """`partitions` are this node's tiered replicas by disk. The caller keeps them current."""
         self._partitions = partitions
         self._leader_work = leader_work
+        self._removal = removal
         self._log_dirs = services.log_dirs
         self._peers = services.peers
         self._node_id = services.settings.node_id
@@ -69,6 +67,8 @@ class DiskPressure:
         """What each follower has last reported. The list is empty if it has not responded."""
         self._due_at: dict[DiskSpace | NodeId, float] = {}
         """When the failed uploads of a disk are tried again, and when a follower is asked again."""
+        self._leaving: dict[Partition, tuple[Offset, int]] = {}
+        """The start that each log was asked to take, and the bytes before it."""
         self.freed_bytes = 0
         """The size of the segments that have left a disk early since the node's start. Read-only."""
 
@@ -93,10 +93,9 @@ class DiskPressure:
         for space, partitions in list(self._partitions.items()):
             with suppress(StorageError):  # The log directory reports its own failure.
                 began = self._now()
-                relief = await in_slices(self._relieve, space, list(partitions), followers)
+                least_free_bytes = await in_slices(self._relieve, space, list(partitions), followers)
                 spent_s += self._now() - began
-                pause_s = min(pause_s, relief.least_free_bytes / FILL_BYTES_PER_S)
-                await self._log_dirs.save_log_starts(relief.trimmed)
+                pause_s = min(pause_s, least_free_bytes / FILL_BYTES_PER_S)
             runner.progressed()
         return max(PAUSE_MIN_S, pause_s, PAUSE_PER_WORK * spent_s)
 
@@ -124,8 +123,12 @@ class DiskPressure:
         least_free_bytes = min([each.free_bytes for each in disks], default=0)
         self._due_at[node_id] += min(FOLLOWER_DELAY_MAX_S, least_free_bytes / FILL_BYTES_PER_S)
 
-    def _relieve(self, space: DiskSpace, replicas: list[Partition], followers: set[NodeId]) -> _Relief:
-        """Apply the three remedies to one disk, and add the followers of its leaders to `followers`. May pause."""
+    def _relieve(self, space: DiskSpace, replicas: list[Partition], followers: set[NodeId]) -> int:
+        """Apply the three remedies to one disk, and add the followers of its leaders to `followers`. May pause.
+
+        It returns the free space of the fullest disk among this one and those of the followers.
+        """
+        self._count_freed()
         own_disk = self._measure(space)
         partitions = [each for each in sliced(replicas) if each.log.config.uploads]
         for partition in sliced(partitions):
@@ -140,10 +143,9 @@ class DiskPressure:
         if sum(each.log.cleanup.unsent_bytes() for each in sliced(partitions)) > unsent_bytes_max:
             is_urgent = any(each.free_bytes < 3 * each.reserve_bytes for each in disks)
             self._queue_uploads(space, partitions, is_urgent=is_urgent)
-        trimmed: list[Partition] = []
         if own_disk.free_bytes < 2 * own_disk.reserve_bytes:
-            trimmed = self._remove_uploaded_segments(own_disk, partitions)
-        return _Relief(least_free_bytes=min([each.free_bytes for each in disks]), trimmed=trimmed)
+            self._remove_uploaded_segments(own_disk, partitions)
+        return min([each.free_bytes for each in disks])
 
     def _measure(self, space: DiskSpace) -> DiskRoom:
         """The sizes of one of this node's disks. May pause."""
@@ -161,22 +163,30 @@ class DiskPressure:
             if retries_waiting or partition not in self._leader_work.waiting_since:
                 self._leader_work.queue(partition, is_urgent=is_urgent)
 
-    def _remove_uploaded_segments(self, disk: DiskRoom, partitions: list[Partition]) -> list[Partition]:
-        """Trim the largest logs first, and return the trimmed partitions. May pause.
+    def _remove_uploaded_segments(self, disk: DiskRoom, partitions: list[Partition]) -> None:
+        """Have the largest logs trimmed first. May pause.
 
         It aims at two and a half reserves, more than is lacking, because each trim costs a write of the checkpoint.
         """
         lacking_bytes = disk.reserve_bytes * 5 // 2 - disk.free_bytes
-        trimmed: list[Partition] = []
         sizes = {each: each.log.size_bytes for each in sliced(partitions)}
         for partition in sliced(sorted(sizes, key=sizes.__getitem__, reverse=True)):
             new_start, size_bytes = partition.log.cleanup.uploaded(at_least=lacking_bytes)
             if size_bytes and _is_online(partition):
-                partition.raise_log_start(new_start)
-                trimmed.append(partition)
-                lacking_bytes -= size_bytes
+                partition.log.cleanup.ask_removal(new_start)
+                self._leaving.setdefault(partition, (new_start, size_bytes))
+                # A replica that cannot find its objects must not keep the others from freeing the disk.
+                if not self._removal.is_failing(partition):
+                    lacking_bytes -= size_bytes
+
+    def _count_freed(self) -> None:
+        """May pause."""
+        for partition, (start, size_bytes) in sliced(list(self._leaving.items())):
+            has_left = partition.log.log_start_offset >= start
+            if has_left:
                 self.freed_bytes += size_bytes
-        return trimmed
+            if has_left or not _is_online(partition):
+                del self._leaving[partition]
 
 
 def _unsent_bytes_max(disk: DiskRoom) -> int:

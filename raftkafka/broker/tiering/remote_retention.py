@@ -8,12 +8,17 @@ The partition's *head* is what the metadata knows of its records in the store. I
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator
+from contextlib import suppress
 from typing import NamedTuple
 
 from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.ids import Offset, TimestampMs
+from raftkafka.ports.object_store import BadObjectError
 from raftkafka.storage.config import LogConfig
+from raftkafka.storage.tier import formats
+from raftkafka.storage.tier.formats import Entry
 
 
 class Retained(NamedTuple):
@@ -58,6 +63,45 @@ async def retained_from(partition: Partition, objects: Objects, now_ms: Timestam
     if partition.head is head and partition.leader is not None:
         start = log.cleanup.retained_from(start, now_ms=now_ms, high_watermark=partition.high_watermark)
     return Retained(start=start, is_manifest_stale=False)
+
+
+async def retained_despite_loss(partition: Partition, objects: Objects, now_ms: TimestampMs) -> Offset:
+    """Where the partition may begin although its manifest or a page is lost. Raises StoreError for other failures.
+
+    The records of a lost listing count as one segment, so they go only when all of them have expired.
+    """
+    start = partition.earliest_offset
+    unsent_bytes = partition.log.cleanup.unsent_bytes()
+    async for entry, later_bytes in _known_entries(partition, objects, start):
+        # Without timestamps, only the lost object knew the age.
+        age_ms = now_ms - entry.newest_ms if entry.newest_ms >= 0 else 0
+        if not _has_expired(partition.log.config, age_ms=age_ms, later_bytes=later_bytes + unsent_bytes):
+            break
+        start = entry.end
+    return start
+
+
+async def _known_entries(partition: Partition, objects: Objects, start: Offset) -> AsyncIterator[tuple[Entry, int]]:
+    """The remote segments after `start`, or the summary of a lost listing, each with the remote bytes that follow it."""
+    head = partition.head
+    if not head.manifest or start >= head.end:
+        return
+    directory = objects.directory(partition.topic_partition)
+    try:
+        entries = list(formats.after(await objects.entries(directory, head.manifest), start))
+    except BadObjectError:
+        newest_ms = head.max_timestamp
+        entries = [Entry(head.manifest, head.start, head.end, head.size_bytes, newest_ms, newest_ms)]
+    later_bytes = sum([each.size for each in entries])
+    for entry in entries:
+        segments = [entry]
+        if entry.is_page:
+            with suppress(BadObjectError):
+                segments = list(await objects.entries(directory, entry.name))
+        for segment in segments:
+            later_bytes -= segment.size
+            if segment.end > start:
+                yield segment, later_bytes
 
 
 def _has_expired(config: LogConfig, *, age_ms: int, later_bytes: int) -> bool:

@@ -13,6 +13,7 @@ from typing import Final
 from raftkafka.broker.jobs.problems import Problem, Symptom, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.tiering.local_removal import Removal
 from raftkafka.broker.tiering.service import Tiering
 from raftkafka.model.api.tiers import DescribeTiersResponse, TieredPartition, TierProblem
 from raftkafka.model.ids import NodeId
@@ -94,6 +95,8 @@ class Report:
         topic: str | None = None
         index = -1
         subject = problem.key.subject
+        if isinstance(subject, Removal):
+            subject = subject.partition
         if isinstance(subject, Partition):
             topic = subject.topic
             index = subject.topic_partition.partition

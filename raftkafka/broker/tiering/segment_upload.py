@@ -58,7 +58,6 @@ class Upload:
             ApiError, LogChangedError: the partition has another leader, or the records were deleted meanwhile.
             CorruptionError, StorageError: as `LogReads.read`.
         """
-        start = self._old_head.start
         entries, epochs = await self._kept_of_old_manifest()
         async with self._puts:
             for segment in segments:
@@ -68,7 +67,10 @@ class Upload:
                     entries.append(entry)
         if not entries:
             return None
+        return await self._write_manifest(entries, epochs)
 
+    async def _write_manifest(self, entries: list[Entry], epochs: EpochHistory) -> Head:
+        start = self._old_head.start
         epochs.truncate_from_start(start)
         manifest = Manifest(entries=await self._move_to_page(entries), epochs=epochs)
         name = self._new_stem() + names.MANIFEST
@@ -143,10 +145,13 @@ class Upload:
         segments = entries[page_count:]
         if len(segments) < PAGE_SEGMENTS:
             return entries
+        return [*pages, await self._write_page(segments)]
+
+    async def _write_page(self, segments: list[Entry]) -> Entry:
         name = self._new_stem() + names.PAGE
         page = Manifest(entries=segments, epochs=EpochHistory())
         await self._objects.put_manifest(f"{self._directory}/{name}", page)
-        return [*pages, formats.summary(name, segments)]
+        return formats.summary(name, segments)
 
     def _new_stem(self) -> str:
         """The beginning of a name that no object has had."""

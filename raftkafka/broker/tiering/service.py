@@ -5,6 +5,7 @@ Layer 3. Invariant (O7): each loop waits only for its own work, so a slow store 
 
 from __future__ import annotations
 
+from functools import partial
 from random import Random
 
 from raftkafka.broker.jobs import background, runner
@@ -15,9 +16,11 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.tiering.disk_pressure import DiskPressure
 from raftkafka.broker.tiering.head_commits import HeadCommits
+from raftkafka.broker.tiering.local_removal import LocalRemoval
 from raftkafka.broker.tiering.remote_tier import ObjectStoreTier
 from raftkafka.broker.tiering.upload_scheduler import LeaderWork
 from raftkafka.broker.turns import in_slices
+from raftkafka.model.ids import Offset
 from raftkafka.model.slices import sliced
 
 
@@ -44,7 +47,10 @@ class Tiering:
             clock=services.clock,
             random=random,
         )
-        self.pressure = DiskPressure(self.partitions, self.leader_work, services)
+        self._removal = LocalRemoval(
+            self.objects, save_starts=services.log_dirs.save_log_starts, on_loss=self.leader_work.repair
+        )
+        self.pressure = DiskPressure(self.partitions, self.leader_work, self._removal, services)
         self._interval_s = settings.task_interval_ms / 1000
         self._rounds = background.Single(TaskKind.TIER_ROUNDS, self._run_rounds)
         self._disk_watch = background.Single(TaskKind.TIER_PRESSURE, self.pressure.run)
@@ -57,6 +63,7 @@ class Tiering:
         """Stop the tasks that create work before those that do it."""
         await self._rounds.stop()
         await self._disk_watch.stop()
+        await self._removal.stop()
         await self.leader_work.stop()
         await self._head_commits.stop()
 
@@ -72,17 +79,25 @@ class Tiering:
         self._head_commits.partition_changed(partition)
 
         is_online = partition.state is not None and partition.offline is None
+        if is_online:
+            partition.log.cleanup.follow_leader_start()
         if not (is_tiered and is_online):
             self._remove(partition)
             return
         self._add(partition)
+        self._removal.resume(partition)
         if partition.leader is None:
             self.leader_work.forget(partition)
 
     def _add(self, partition: Partition) -> None:
         partition.remote = self._remote_tier
+        partition.log.cleanup.ask_removal = partial(self._ask_removal, partition)
         self.partitions.setdefault(partition.space, {})[partition] = None
         self._disk_watch.start()
+
+    def _ask_removal(self, partition: Partition, start: Offset) -> None:
+        if partition in self.partitions.get(partition.space, ()):
+            self._removal.ask(partition, start)
 
     def _remove(self, partition: Partition) -> None:
         on_disk = self.partitions.get(partition.space, {})
@@ -90,6 +105,7 @@ class Tiering:
         if not on_disk:
             self.partitions.pop(partition.space, None)
         self._remote_tier.forget(partition)
+        self._removal.forget(partition)
         self.leader_work.forget(partition)
 
     async def _run_rounds(self) -> None:
@@ -105,3 +121,4 @@ class Tiering:
     def _queue_all(self) -> None:
         for partition in sliced(self.all_partitions()):
             self.leader_work.queue(partition)
+            self._removal.resume(partition)

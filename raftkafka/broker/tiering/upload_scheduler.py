@@ -9,6 +9,9 @@ from __future__ import annotations
 
 import asyncio
 from collections import OrderedDict
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
 from random import Random
 from typing import Final
 
@@ -19,14 +22,18 @@ from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.tiering.head_commits import HeadCommits
-from raftkafka.broker.tiering.remote_retention import retained_from
+from raftkafka.broker.tiering.remote_retention import retained_despite_loss, retained_from
+from raftkafka.broker.tiering.repair import Repair
 from raftkafka.broker.tiering.segment_upload import Upload
+from raftkafka.broker.tiering.stored_copies import Loss
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.ids import LeaderEpoch, Offset
 from raftkafka.model.tiers import Head
 from raftkafka.ports.clock import Clock
-from raftkafka.ports.object_store import StoreError
+from raftkafka.ports.object_store import BadObjectError, StoreError
 from raftkafka.storage.cleanup.local_retention import Closed
 from raftkafka.storage.log import LogChangedError
+from raftkafka.storage.tier.formats import Entry
 
 WORKERS: Final = 4
 PUTS: Final = 8
@@ -53,6 +60,10 @@ class LeaderWork:
         """The partitions that wait for a worker, and whether each is urgent."""
         self._busy: set[Partition] = set()
         """The partitions that a worker serves now. They are not queued, so no partition has two uploads at once."""
+        self._losses: dict[Partition, Loss] = {}
+        """What the store has lost, and the next upload replaces."""
+        self._uncommitted: dict[Partition, tuple[LeaderEpoch, Head]] = {}
+        """Finished uploads that wait for their commit. It is asked for again, so their records are stored only once."""
         self._put_slots = asyncio.Semaphore(PUTS)
         self._workers = [background.Single(TaskKind.TIER_UPLOAD, self._work) for _ in range(WORKERS)]
         self.waiting_since: dict[Partition, float] = {}
@@ -76,9 +87,17 @@ class LeaderWork:
         for worker in self._workers[:workers_needed]:
             worker.start()
 
+    def repair(self, partition: Partition, loss: Loss) -> None:
+        """Have lost objects uploaded again from the disk, if this node leads the partition."""
+        if partition.leader is not None:
+            self._losses[partition] = loss
+            self.queue(partition)
+
     def forget(self, partition: Partition) -> None:
         """This node no longer leads the partition, or it is no longer tiered. A running upload notices that itself."""
         self._queue.pop(partition, None)
+        self._losses.pop(partition, None)
+        self._uncommitted.pop(partition, None)
         self.waiting_since.pop(partition, None)
         self._problems.forget(ProblemKey(TaskKind.TIER_RETENTION, partition))
         self._problems.forget(ProblemKey(TaskKind.TIER_UPLOAD, partition))
@@ -125,32 +144,90 @@ class LeaderWork:
     async def _serve(self, partition: Partition, is_urgent: bool) -> bool:
         """Apply retention, and then upload. True if the partition's head ends later than before."""
         end_before = partition.head.end
-        step = ProblemKey(TaskKind.TIER_RETENTION, partition)
-        try:
+        is_manifest_stale = False
+        with self._step(TaskKind.TIER_RETENTION, partition):
             is_manifest_stale = await self._apply_retention(partition)
-            self._problems.solve(step)
+        if partition.leader is None or partition.offline is not None:
+            return False
 
-            step = ProblemKey(TaskKind.TIER_UPLOAD, partition)
+        with self._step(TaskKind.TIER_UPLOAD, partition):
+            await self._commit(partition)
+            beyond_repair = await self._repair(partition)
             if is_manifest_stale or self._due_segments(partition, is_urgent):
                 await self._owner.check_store()
                 # The check may have taken long, so the segments are chosen again.
                 await self._upload(partition, self._due_segments(partition, is_urgent))
-            self._problems.solve(step)
+            if beyond_repair is not None:
+                raise beyond_repair
+        return partition.head.end > end_before
+
+    @contextmanager
+    def _step(self, kind: TaskKind, partition: Partition) -> Iterator[None]:
+        """Contain the failure of one kind of work, and keep its problem current."""
+        key = ProblemKey(kind, partition)
+        try:
+            yield
         except (CorruptionError, StorageError) as error:
             partition.take_offline(error)  # These come from the local log, never from the store.
         except (StoreError, ApiError) as error:
             if _is_problem(partition, error):
-                self._problems.note(step, runner.cause_of(error))
-        return partition.head.end > end_before
+                self._problems.note(key, runner.cause_of(error))
+        else:
+            self._problems.solve(key)
 
     async def _apply_retention(self, partition: Partition) -> bool:
         """Raise the partition's start in both tiers. True if its manifest should be written again."""
         epoch = partition.check_leader(partition.leader_epoch).leader_epoch
-        retained = await retained_from(partition, self._objects, self._clock.now_ms())
-        partition.check_leader(epoch)
-        if retained.start > partition.head.start and partition.remote is not None:
-            await partition.remote.raise_start(partition, retained.start)
+        try:
+            retained = await retained_from(partition, self._objects, self._clock.now_ms())
+        except BadObjectError:
+            start = await retained_despite_loss(partition, self._objects, self._clock.now_ms())
+            await self._raise_start(partition, epoch, start)
+            await self._note_lost_listing(partition)
+            raise
+        await self._raise_start(partition, epoch, retained.start)
         return retained.is_manifest_stale
+
+    async def _raise_start(self, partition: Partition, epoch: LeaderEpoch, start: Offset) -> None:
+        partition.check_leader(epoch)
+        if start > partition.head.start and partition.remote is not None:
+            await partition.remote.raise_start(partition, start)
+
+    async def _note_lost_listing(self, partition: Partition) -> None:
+        """Find the manifest or the first page that retention could not read, for a repair."""
+        head = partition.head
+        if not head.manifest:
+            return
+        pages: list[Entry] = []
+        try:
+            directory = self._objects.directory(partition.topic_partition)
+            async for entry in self._objects.walk(directory, head.manifest, head.start):
+                pages = [entry]  # A page is read right after it is yielded.
+        except BadObjectError:
+            self._losses.setdefault(partition, Loss(manifest=head.manifest, entries=pages))
+
+    async def _repair(self, partition: Partition) -> BadObjectError | None:
+        """Replace what the store has lost. It returns why the disk cannot do that, which need not stop other uploads."""
+        loss = self._losses.pop(partition, None)  # If it lasts, the next search or retention meets it again.
+        if loss is None or not partition.log.config.uploads:
+            return None
+        await self._owner.check_store()
+        head = partition.head
+        if not head.manifest or partition.last_stable_offset < head.end:
+            return None
+        if not loss.entries and head.manifest != loss.manifest:
+            return None  # An upload has replaced the manifest.
+        repair = Repair(partition, self._objects, self._put_slots, self._random)
+        try:
+            self._uncommitted[partition] = (repair.epoch, await repair.replace(loss.entries))
+        except LogChangedError:
+            return None
+        except BadObjectError as error:
+            if not loss.entries:
+                raise  # No upload can continue a lost manifest.
+            return error
+        await self._commit(partition)
+        return None
 
     async def _upload(self, partition: Partition, segments: list[Closed]) -> None:
         """Upload the segments and commit the new head. Without segments, only the manifest is written again."""
@@ -161,14 +238,26 @@ class LeaderWork:
             head = await upload.run(segments)
         except LogChangedError:
             return  # The log has lost these records meanwhile. The next round starts from what it has then.
-        if head is None:
+        if head is not None:
+            self._uncommitted[partition] = (upload.epoch, head)
+            await self._commit(partition)
+
+    async def _commit(self, partition: Partition) -> None:
+        """Commit the partition's finished upload, if it has one. Only a timeout keeps it for another attempt."""
+        if partition not in self._uncommitted:
             return
+        epoch, head = self._uncommitted.pop(partition)
+        try:
+            await self._head_commits.commit(partition, epoch, head, until=partial(_is_settled, head))
+        except ApiError as error:
+            if error.code is ErrorCode.REQUEST_TIMED_OUT and partition.leader is not None:
+                self._uncommitted[partition] = (epoch, head)
+            raise
 
-        def is_settled(current: Head) -> bool:
-            """Whether this head or another has taken its generation, or all its records are deleted."""
-            return current.generation >= head.generation or current.start >= head.end
 
-        await self._head_commits.commit(partition, upload.epoch, head, until=is_settled)
+def _is_settled(head: Head, current: Head) -> bool:
+    """Whether `head` or another has taken its generation, or all its records are deleted."""
+    return current.generation >= head.generation or current.start >= head.end
 
 
 def _is_problem(partition: Partition, error: StoreError | ApiError) -> bool:

@@ -22,6 +22,8 @@ from raftkafka.ports.object_store import ObjectStore
 def build_tiering(given: Given, services: Services, live: LiveSettings) -> tuple[StoreService, Tiering]:
     """The node's object store, which also becomes a service of the controller, and tiered storage on it."""
     opened = given.object_store or open_store(given.settings.object_store)
+    if isinstance(opened, DirectoryStore):
+        opened.belong_to(lambda: services.store.image.claim)
     random = given.new_random()
     store = StoreService(services, opened, log=lambda: live.log, random=random)
     services.controller.add(store)

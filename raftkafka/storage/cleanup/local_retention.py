@@ -1,12 +1,13 @@
 """The local side of a tiered log: which segments are to be uploaded, and which may leave the disk.
 
 Layer 2. It changes nothing. `state.tier_end` is the offset up to which the object store has the log, as committed in the
-metadata. Invariant (O4): a segment leaves the disk only if it ends by that offset, or its records are deleted.
+metadata. Invariant (O4): local retention asks for a segment only if it ends by that offset, or its records are deleted.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import islice, takewhile
 from typing import NamedTuple
 
 from raftkafka.model.ids import Offset
@@ -50,6 +51,26 @@ def unsent(segments: Segments, state: Appender, *, stable: int, now_ms: int) -> 
                 last_append_ms=segment.last_append_ms,
                 is_due=_has_waited(config, age_ms=_age_ms(segment, now_ms), later_bytes=later_bytes),
             )
+
+
+def between(segments: Segments, start: Offset, end: Offset) -> list[Closed]:
+    """The pieces of the segments that have these offsets, for another upload of them."""
+    return [
+        Closed(
+            end=Offset(min(each.next_offset, end)),
+            size=_size_from(each, start),
+            last_append_ms=each.last_append_ms,
+            is_due=True,
+        )
+        for each in segments
+        if each.next_offset > start and each.base_offset < end
+    ]
+
+
+def passed(segments: Segments, state: Appender, *, most: int | None) -> int:
+    """The number of segments that lie below the log start, up to `most`. An empty active one does not count."""
+    below = takewhile(lambda each: each.next_offset <= state.log_start_offset, islice(segments, most))
+    return sum([each is not segments.active or each.size > 0 for each in below])
 
 
 def removable(segments: Segments, state: Appender, *, now_ms: int, most: int | None) -> tuple[int, bool]:

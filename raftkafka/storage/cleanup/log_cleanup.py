@@ -1,12 +1,13 @@
 """Removes old records from a log by retention and compaction.
 
-Layer 2. Invariant: the log start never goes back (I13).
+Layer 2. Invariants: the log start never goes back (I13). Local retention and a follower give up uploaded records only
+after the node has found them in its store (O4).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from itertools import islice
 from typing import Final
 
@@ -52,6 +53,11 @@ class LogCleanup:
         """A retention check has met a running compaction."""
         self.brake: Callable[[], int] | None = None
         """Tells an offset that compaction must not pass, because a backup has yet to read the records there."""
+        self.ask_removal: Callable[[Offset], None] = lambda start: None
+        """Asks the node to look for the records below an offset in its store, and then to start the log there."""
+        self._found_end = Offset(0)
+        self._leader_start = (state.leader_epoch, Offset(0))
+        """A start of the leader that this tiered follower has yet to adopt, and the leader epoch in which it holds."""
         self._reach = segments.active.base_offset
         self.copied_until = 0
         """The batches below may come from another replica that had compacted them."""
@@ -97,11 +103,24 @@ class LogCleanup:
             return 0
         self._compactor.stop()
         start = Offset(self._segments[most].base_offset)
-        self.advance_log_start(start)
+        self._move_start(start)
         return self.delete_old_segments(now_ms=now_ms, high_watermark=start, most=most)
 
     def advance_log_start(self, offset: Offset) -> bool:
-        """Raise the log start to `offset`, at most the log end (I13: it never goes back); True when it moved."""
+        """Raise the log start to `offset`, at most the log end (I13: it never goes back); True when it moved.
+
+        A tiered follower passes only deleted records at once. For the others, it asks for a removal.
+        """
+        state = self._state
+        offset = Offset(min(offset, state.log_end_offset))
+        allowed = max(state.tier_start, state.log_start_offset, self._found_end)
+        if state.config.is_tiered and state.leader is None and offset > allowed:
+            self._leader_start = (state.leader_epoch, offset)
+            self.ask_removal(offset)
+            offset = allowed
+        return self._move_start(offset)
+
+    def _move_start(self, offset: Offset) -> bool:
         offset = Offset(min(offset, self._state.log_end_offset))
         if offset <= self._state.log_start_offset:
             return False
@@ -121,7 +140,7 @@ class LogCleanup:
                     lookup.between_reads(segment)
                     lookup.newest_is_true(segment)
         if self._state.config.is_tiered:
-            count, _ = local_retention.removable(self._segments, self._state, now_ms=now_ms, most=most)
+            count = local_retention.passed(self._segments, self._state, most=most)
             with suppress(LogChangedError, ApiError), self._reads.searching():
                 for segment in list(islice(self._segments, count)):
                     lookup.between_reads(segment)
@@ -140,9 +159,10 @@ class LogCleanup:
         if self.is_retention_put_off:
             return 0
         if config.is_tiered:
-            count, is_idle = local_retention.removable(segments, self._state, now_ms=now_ms, most=most)
-            if is_idle:
-                self.close_active(at_least=1)
+            # Only the last of several calls judges the whole log.
+            if local_retention.passed(segments, self._state, most=most) != most:
+                self._apply_local_retention(now_ms)
+            count = local_retention.passed(self._segments, self._state, most=most)
         else:
             count = retention.removable(
                 segments,
@@ -171,7 +191,7 @@ class LogCleanup:
                 return removed
             unsaved = self._keep_producers(oldest) if config.is_tiered else None
             self._reads.forget()
-            self.advance_log_start(Offset(following.base_offset))
+            self._move_start(Offset(following.base_offset))
             segments.remove_first()
             self._producers.drop_below(segments.first.base_offset)
             self._producers.aborted.drop_below(segments.first.base_offset)
@@ -181,6 +201,29 @@ class LogCleanup:
         return count
 
     # A tiered log
+
+    @contextmanager
+    def found_in_store(self, end: Offset) -> Iterator[None]:
+        """Let the log start advance to `end` within the block. The node has just seen the records below in its store."""
+        self._found_end = end
+        try:
+            yield
+        finally:
+            self._found_end = Offset(0)
+
+    def follow_leader_start(self) -> None:
+        """Adopt more of the leader's start, if the metadata now shows that the records before it are deleted."""
+        epoch, start = self._leader_start
+        if self._state.leader is None and epoch == self._state.leader_epoch:
+            self._leader_start = (epoch, Offset(0))
+            self.advance_log_start(start)
+
+    def _apply_local_retention(self, now_ms: TimestampMs) -> None:
+        count, is_idle = local_retention.removable(self._segments, self._state, now_ms=now_ms, most=None)
+        if count:
+            self.ask_removal(Offset(self._segments[count - 1].next_offset))
+        if is_idle:
+            self.close_active(at_least=1)
 
     def _keep_producers(self, leaving: Segment) -> ProducerTable | None:
         """Its records stay in the store, so a retry of them must still be recognized after a crash. Returns the table if
@@ -214,6 +257,9 @@ class LogCleanup:
 
     def unsent(self, *, stable: Offset, now_ms: TimestampMs) -> Iterator[local_retention.Closed]:
         return local_retention.unsent(self._segments, self._state, stable=stable, now_ms=now_ms)
+
+    def between(self, start: Offset, end: Offset) -> list[local_retention.Closed]:
+        return local_retention.between(self._segments, start, end)
 
     def unsent_bytes(self) -> int:
         return local_retention.unsent_bytes(self._segments, self._state)

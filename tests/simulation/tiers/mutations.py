@@ -56,19 +56,21 @@ def lead_below_the_head() -> Bug:
 
 
 def free_the_disk_before_the_upload() -> Bug:
-    """Local retention takes every committed segment for uploaded."""
+    """Local retention takes every committed segment for uploaded, and does not look into the store."""
 
     def make(original: Any) -> Any:
-        def removable(segments: Any, state: Any, **named: Any) -> Any:
+        def apply(self: LogCleanup, now_ms: Any) -> None:
+            state, ask = self._state, self.ask_removal
             end, state.tier_end = state.tier_end, state.high_watermark
+            self.ask_removal = self._move_start  # type: ignore[assignment]
             try:
-                return original(segments, state, **named)
+                original(self, now_ms)
             finally:
-                state.tier_end = end
+                state.tier_end, self.ask_removal = end, ask
 
-        return removable
+        return apply
 
-    return _replaced(tiered, "removable", make)
+    return _replaced(LogCleanup, "_apply_local_retention", make)
 
 
 def begin_at_the_local_start() -> Bug:

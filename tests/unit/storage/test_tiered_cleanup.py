@@ -6,6 +6,16 @@ NOW_MS = 100
 TIMES_MS = (10, 20, 30, 40)
 
 
+def trust_the_store(log):
+    """Stand in for a node that finds every object at once."""
+
+    def remove(start):
+        with log.cleanup.found_in_store(start):
+            log.cleanup.advance_log_start(start)
+
+    log.cleanup.ask_removal = remove
+
+
 async def four_segments(logs, disk, *, tier_end, times_ms=TIMES_MS, **config):
     """Each has two records and was written at 50 ms. The last one is active."""
     log = await logs.open(disk, now_ms=50, **{"is_tiered": True, "uploads": True, **config})
@@ -13,6 +23,7 @@ async def four_segments(logs, disk, *, tier_end, times_ms=TIMES_MS, **config):
         log.cleanup.close_active(at_least=1)
         logs.append(log, b"a", b"b", timestamp=time_ms - 1, now_ms=50)
     log.appender.tier_end, log.appender.high_watermark = tier_end, 8
+    trust_the_store(log)
     return log
 
 
@@ -49,6 +60,7 @@ async def test_a_follower_keeps_what_is_above_its_high_watermark(logs, disk):
 
 async def test_deleted_records_leave_without_an_upload(logs, disk):
     log = await four_segments(logs, disk, tier_end=0, uploads=False)
+    log.appender.tier_start = 5
     log.cleanup.advance_log_start(5)
     assert (local_start(log), log.segment_count) == (5, 2)
 

@@ -9,6 +9,7 @@ from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.producers.state import ProducerState
 from raftkafka.storage.segment.segments import Segments
 from tests.unit.storage.test_producer_state import append
+from tests.unit.storage.test_tiered_cleanup import trust_the_store
 
 TIERED = {"segment_bytes": 200, "is_tiered": True, "uploads": True, "local_retention_bytes": 0}
 
@@ -25,6 +26,7 @@ async def filled(logs, disk):
 
 def leave_the_disk(log, below):
     log.appender.tier_end = log.appender.high_watermark = below
+    trust_the_store(log)
     log.cleanup.prepare_retention(now_ms=2_000, most=16)
     assert log.cleanup.delete_old_segments(now_ms=2_000, high_watermark=below)
 
@@ -64,6 +66,7 @@ async def test_a_truncation_to_the_local_start_keeps_the_producers_below_it(logs
 async def test_a_truncation_to_a_start_within_a_batch_leaves_an_empty_log_there(logs, disk):
     log = await logs.open(disk, **TIERED)
     append(log, 1, 0, 0, 3)
+    log.appender.tier_start = 1
     log.cleanup.advance_log_start(1)
     log.truncation.truncate_to(1)
     assert (log.log_start_offset, log.log_end_offset) == (1, 1)

@@ -107,5 +107,6 @@ async def test_a_start_that_only_follows_local_retention_is_no_reason_to_trim(lo
     for value in (b"uploaded", b"uploaded too", b"local"):
         logs.append(log, value)
     log.appender.tier_start, log.appender.tier_end = earliest, 2
-    log.cleanup.advance_log_start(1)
+    with log.cleanup.found_in_store(1):
+        log.cleanup.advance_log_start(1)
     assert bool(await log.trimming.due_bytes(1_000)) == is_due

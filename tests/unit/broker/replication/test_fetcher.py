@@ -269,6 +269,7 @@ async def test_a_tiered_log_drops_a_tail_that_its_leader_cannot_vouch_for(world,
     await world.until(lambda: orders.log.log_end_offset == 1)
     orders.log.reconfigure(replace(orders.log.config, is_tiered=True))
     orders.state = replace(orders.state, isr=isr)
+    orders.appender.tier_start = 1  # Otherwise the follower would first look for the record in its store.
     epochs = orders.log.epochs
     leader.rows[orders.topic_partition.topic_id] = lambda _: {"log_start_offset": 1, "high_watermark": 1}
     await world.until(lambda: orders.log.log_start_offset == 1)
