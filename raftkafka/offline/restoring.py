@@ -5,7 +5,8 @@ Layer 5, for stopped nodes. The copies were taken at different times, so as vote
 that others rely on. That allows two leaders in one term and different entries at one index (docs/adr/0027). Invariants:
 no vote or acknowledgement from the old cluster counts (the first node gets a new directory id and is the only voter;
 the others lose their Raft files). The new cluster has a new id, so it admits no old node and no older copy. After an
-interruption at any step, the node either starts as part of the old cluster or refuses to start.
+interruption at any step, the node either starts as part of the old cluster or refuses to start. The new
+cluster knows no token of the object store, so it owns the old cluster's objects only after a takeover (O10).
 """
 
 from __future__ import annotations
@@ -89,6 +90,7 @@ async def begin(settings: Settings, *, cluster_id: str, directory_id: bytes) -> 
         draft.cluster_id = cluster_id
         kafka_znodes.named(draft, cluster_id)
         _skip_epochs(draft, (1 << 16) + crc32(cluster_id.encode()) % (1 << 16))
+        _forget_token(draft, cluster_id)
         image, _ = draft.freeze()
         snapshot = Snapshot(
             previous=(bytes([COMMAND_NO_OP]), index - 1, term),
@@ -110,6 +112,13 @@ def _skip_epochs(draft: Draft, count: int) -> None:
     for topic in [each for each in draft.topics.values() if is_tiered(each.configs)]:
         for state in topic.partitions:
             draft.set_partition(topic.topic_id, replace(state, leader_epoch=LeaderEpoch(state.leader_epoch + count)))
+
+
+def _forget_token(draft: Draft, cluster_id: str) -> None:
+    """The store still has the copy's token if the original is stopped. That does not show that the original is gone."""
+    if draft.claim.prefix:
+        # No store has these tokens. An empty one would match a missing object `owner`.
+        draft.claim = replace(draft.claim, token=f"restored-{cluster_id}", previous=f"begun-{cluster_id}")
 
 
 def join(settings: Settings, *, cluster_id: str) -> None:
@@ -185,7 +194,7 @@ def _own_voter(settings: Settings, directory_id: bytes) -> RaftVoter:
     if own is None:
         raise ConfigurationError(
             "neither controller.quorum.voters nor controller.listener says where this node listens for Raft; "
-            "a single-node cluster can start directly from its copy"
+            f"for a single-node cluster, add controller.quorum.voters={settings.node_id}@127.0.0.1:PORT with a free port"
         )
     return RaftVoter(node_id=settings.node_id, host=own.host, port=own.port, directory_id=directory_id)
 

@@ -100,6 +100,27 @@ async def test_a_restored_cluster_continues_after_the_newest_uploads(new_cluster
     assert await numbers_in(cluster) == list(range(60))
 
 
+async def test_a_copy_of_a_stopped_original_does_not_become_the_owner(new_cluster, tmp_path):
+    cluster = new_cluster(1, with_store(store := tmp_path / "store"))
+    cluster.start()
+    await cluster.ready()
+    async with Admin(cluster.bootstrap) as admin:
+        await admin.create_topic("t", configs=TIERED)
+    await write(cluster, range(20), uploaded=20)
+    await cluster.stop()
+    (owner,) = store.glob("*/owner")
+    before = owner.read_bytes()
+
+    await restart(cluster, restores=True)
+    token = await token_of_owner(cluster)
+    assert await numbers_in(cluster) == list(range(20))
+    assert owner.read_bytes() == before
+
+    await restart(cluster, takeover=f"adopt:{token}")
+    await write(cluster, range(20, 30), uploaded=30)
+    assert await numbers_in(cluster) == list(range(30))
+
+
 async def test_adopted_records_replace_those_written_since_the_restore(new_cluster, tmp_path):
     """Both clusters would elect their leaders in the same epochs, so that their different records looked alike."""
     patient = {**with_store(tmp_path / "store"), "object.store.delete.delay.ms": "3600000"}

@@ -7,7 +7,8 @@ them, so that readers with older metadata can finish:
 2. Once a garbage list is older than the grace period, its objects are judged again and deleted.
 
 Invariants: an object is deleted only if it was garbage at the scan and is garbage still (O9), and only directly after the
-cluster has proved that it owns the objects (O10). `garbage_finder.py` decides what is garbage.
+cluster has proved that it owns the objects (O10). `garbage_finder.py` decides what is garbage. An object that the
+store refuses to delete holds up no other. Its garbage list stays, so every run tries it again and reports it.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from raftkafka.broker.object_store.garbage_finder import GarbageFinder, Kept
 from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.ports.clock import Clock
-from raftkafka.ports.object_store import BadObjectError
+from raftkafka.ports.object_store import BadObjectError, StoreError
 from raftkafka.storage.tier import formats, names
 
 SCANS: Final = 4
@@ -34,6 +35,8 @@ LISTS_REMEMBERED: Final = 20
 """The objects in so many recent garbage lists are not listed again while they wait."""
 DELETE_NAMES: Final = 750
 """The objects of one call of the store. Each call counts as progress, so it must not take long."""
+REFUSED_REMEMBERED: Final = 100_000
+"""A run remembers about so many objects of failed deletions. Its scan lists any others again."""
 
 
 class _WrittenList(NamedTuple):
@@ -41,6 +44,20 @@ class _WrittenList(NamedTuple):
 
     written_ms: int
     names: set[str]
+
+
+class _Refusals:
+    """The deletions that have failed in one run."""
+
+    def __init__(self) -> None:
+        self.first_error: str | None = None
+        self.names: set[str] = set()
+        """The objects of the failed calls. A garbage list still has them, so the scan leaves them out."""
+
+    def add(self, failed_names: list[str], error: StoreError) -> None:
+        self.first_error = self.first_error or str(error)
+        if len(self.names) < REFUSED_REMEMBERED:
+            self.names.update(failed_names)
 
 
 class GarbageCollector:
@@ -69,20 +86,23 @@ class GarbageCollector:
         A scan ends early once `is_active` returns False.
 
         Raises:
-            StoreError: the store has failed, or the cluster is not the owner. A missing or damaged manifest is raised
-                only at the end, so that it holds up no other partition.
+            StoreError: the store has failed, or the cluster is not the owner. A refused deletion, or a missing or
+                damaged manifest, is raised only at the end, so that it holds up no other object.
             ApiError: this node is no longer the controller, or Raft has no majority.
         """
         prefix = self._objects.prefix()
         now_ms = self._clock.now_ms()
         finder = GarbageFinder(self._objects, self._metadata, self._kept_by_backup)
+        refusals = _Refusals()
         for list_name in await self._due_lists(prefix, now_ms):
-            await self._delete_listed(finder, list_name)
+            await self._delete_listed(finder, list_name, refusals)
         if self._is_scan_due(now_ms):
-            await self._scan(finder, prefix, is_active)
+            await self._scan(finder, prefix, is_active, refusals)
             self._scanned_ms = now_ms
         if finder.unreadable is not None:
             raise BadObjectError(finder.unreadable)
+        if refusals.first_error is not None:
+            raise StoreError(f"an unused object stays until the store allows its deletion: {refusals.first_error}")
 
     async def _kept_by_backup(self) -> Kept | None:
         if self.ask_backup is None:
@@ -97,7 +117,9 @@ class GarbageCollector:
         # A clock that has jumped back must not put off the next scan.
         return abs(now_ms - self._scanned_ms) >= self._grace_ms // SCANS
 
-    async def _scan(self, finder: GarbageFinder, prefix: str, is_active: Callable[[], bool]) -> None:
+    async def _scan(
+        self, finder: GarbageFinder, prefix: str, is_active: Callable[[], bool], refusals: _Refusals
+    ) -> None:
         """List all objects of the cluster, and write the garbage among them into garbage lists."""
         self._forget_old_lists()
         garbage: list[str] = []
@@ -105,7 +127,8 @@ class GarbageCollector:
             async for page in self._objects.store.list(directory):
                 if not is_active():
                     return
-                garbage += await finder.garbage_among([name for name in page if not self._is_listed(name)])
+                unlisted = [name for name in page if name not in refusals.names and not self._is_listed(name)]
+                garbage += await finder.garbage_among(unlisted)
                 runner.progressed()
                 if len(garbage) >= NAMES_MAX:
                     await self._write_list(finder, prefix, garbage)
@@ -146,21 +169,33 @@ class GarbageCollector:
             runner.progressed()
         return due
 
-    async def _delete_listed(self, finder: GarbageFinder, list_name: str) -> None:
-        """Delete the objects of a garbage list that are still garbage, and then the list."""
+    async def _delete_listed(self, finder: GarbageFinder, list_name: str, refusals: _Refusals) -> None:
+        """Delete the objects of a garbage list that are still garbage, and then the list, unless one of them stays."""
         try:
             listed: list[str] = await self._objects.get(list_name, formats.unseal)
         except BadObjectError:
             listed = []  # A later scan finds its objects again.
         garbage = await finder.garbage_among(listed)
         await self._owner.renew()
-        # Manifests go first, so that none is left whose remote segments are missing.
-        await self._delete([name for name in garbage if name.endswith(names.MANIFEST)])
-        await self._delete([name for name in garbage if not name.endswith(names.MANIFEST)])
-        await self._delete([list_name])
-        self.deleted += len(garbage)
+        # Manifests go first, so that only one which the store refuses to delete is left without its remote segments.
+        manifests = [name for name in garbage if name.endswith(names.MANIFEST)]
+        others = [name for name in garbage if not name.endswith(names.MANIFEST)]
+        are_manifests_gone = await self._delete(manifests, refusals)
+        are_others_gone = await self._delete(others, refusals)
+        if are_manifests_gone and are_others_gone and await self._delete([list_name], refusals):
+            self.deleted += len(garbage)
 
-    async def _delete(self, garbage: list[str]) -> None:
+    async def _delete(self, garbage: list[str], refusals: _Refusals) -> bool:
+        """Try to delete each object. True if all are gone."""
+        are_gone = True
         for first in range(0, len(garbage), DELETE_NAMES):
-            await self._objects.store.delete(garbage[first : first + DELETE_NAMES])
+            some = garbage[first : first + DELETE_NAMES]
+            try:
+                await self._objects.store.delete(some)
+            except StoreError as error:
+                are_gone = False
+                refusals.add(some, error)
+                # This ends the run if the whole store is down. The failure may also have outlasted the last proof (O10).
+                await self._owner.renew()
             runner.progressed()
+        return are_gone

@@ -11,6 +11,7 @@ The claim in the metadata also has the previous token, because the store has tha
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from random import Random
 from typing import Final, NamedTuple
@@ -36,6 +37,8 @@ CHECK_AGAIN_S: Final = 1.0
 METADATA_LAG_S: Final = 1.0
 """How long a node waits for its metadata to show a token that it has found in the store."""
 SWAP_ATTEMPTS: Final = 3
+SWAP_WAITS_S: Final = (0.1, 0.5, 2.0)
+"""A node that finds the previous token in the store reads it again after these pauses, because the swap may be on its way."""
 
 
 class _Verdict(NamedTuple):
@@ -55,8 +58,13 @@ class Owner:
         metadata: MetadataStore,
         submit: Callable[[Decide], Awaitable[Response]],
         random: Random,
+        *,
+        write_gap_s: float = 0.0,
     ) -> None:
-        """`submit` commits a decision through Raft, and raises ApiError unless this node is the controller."""
+        """`submit` commits a decision through Raft, and raises ApiError unless this node is the controller.
+
+        `write_gap_s` is the least time between two writes of the object `owner` by this node.
+        """
         self._store = store
         self._metadata = metadata
         self._submit = submit
@@ -64,6 +72,10 @@ class Owner:
         self._now = asyncio.get_running_loop().time
         self._renewing = asyncio.Lock()
         self._verdict = _Verdict(controller_epoch=-1, why_not=UNCONFIRMED)
+        self._last_renewal = _Verdict(controller_epoch=-1, why_not=None)
+        """How the store has failed this node's last renewal, if it has."""
+        self._write_gap_s = write_gap_s
+        self._written_at = float("-inf")
         self._checking = asyncio.Lock()
         self._checked_at = float("-inf")
         self._check_failure: str | None = None
@@ -86,20 +98,12 @@ class Owner:
         """
         async with self._renewing:
             epoch = self._metadata.image.controller_epoch
-            if not self._metadata.image.claim.prefix:
-                await self.set_claim(Claim(prefix=self.new_token(), token=self.new_token()), replaces="")
-            old = self._metadata.image.claim
-            version = await self._finish_swap(old, epoch)
-            runner.progressed()
-
-            # A copy of the cluster may know the stored token too, so only a new one proves anything.
-            new = Claim(prefix=old.prefix, token=self.new_token(), previous=old.token)
-            await self.set_claim(new, replaces=old.token)
-            is_swapped = await self._store.swap(_owner_name(new), new.token.encode(), version)
-            if not is_swapped:
-                # Another cluster was faster, or a repeated request has met its own first attempt.
-                await self._finish_swap(new, epoch)
-            self._verdict = _Verdict(controller_epoch=epoch, why_not=None)
+            try:
+                await self._replace_token(epoch)
+            except StoreError as error:
+                self._last_renewal = _Verdict(controller_epoch=epoch, why_not=str(error))
+                raise
+            self._verdict = self._last_renewal = _Verdict(controller_epoch=epoch, why_not=None)
             runner.progressed()
 
     async def confirm(self) -> None:
@@ -121,6 +125,35 @@ class Owner:
         if self._metadata.image.claim != claim:
             raise ApiError(ErrorCode.NOT_CONTROLLER, "another controller has changed the claim")
 
+    async def _replace_token(self, epoch: int) -> None:
+        if not self._metadata.image.claim.prefix:
+            await self.set_claim(Claim(prefix=self.new_token(), token=self.new_token()), replaces="")
+        old = self._metadata.image.claim
+        version = await self._finish_swap(old, epoch)
+        runner.progressed()
+        # Uploads wait from the commit until the swap, so the gap passes before both.
+        await self._wait_for_write_gap()
+
+        # A copy of the cluster may know the stored token too, so only a new one proves anything.
+        new = Claim(prefix=old.prefix, token=self.new_token(), previous=old.token)
+        await self.set_claim(new, replaces=old.token)
+        is_swapped = await self._swap(new, version)
+        if not is_swapped:
+            # Another cluster was faster, or a repeated request has met its own first attempt.
+            await self._finish_swap(new, epoch)
+
+    async def _swap(self, claim: Claim, version: object) -> bool:
+        await self._wait_for_write_gap()
+        try:
+            return await self._store.swap(_owner_name(claim), claim.token.encode(), version)
+        finally:
+            self._written_at = self._now()  # A write that has failed may have taken effect too.
+
+    async def _wait_for_write_gap(self) -> None:
+        left_s = self._written_at + self._write_gap_s - self._now()
+        if left_s > 0:
+            await sleep(left_s)
+
     async def _finish_swap(self, claim: Claim, epoch: int) -> object:
         """See to it that the store has the claim's token, and return the version of the object. Raises as `renew`.
 
@@ -136,17 +169,21 @@ class Owner:
                 # The token may only be that of this cluster's next controller. This commit then raises ApiError.
                 await self.set_claim(claim, replaces=claim.token)
                 raise StoreError(why_not)
-            await self._store.swap(_owner_name(claim), claim.token.encode(), version)
+            await self._swap(claim, version)
         raise StoreError(f"the store refuses to replace {self._store.describe(_owner_name(claim))}")
 
     # On any node
 
     async def check_store(self) -> None:
-        """Raise StoreError unless this node's store is the controller's, and the cluster seems to own the prefix.
+        """Raise StoreError unless this node's store is the controller's, and the claim's last renewal has reached it.
 
-        A node with another URL, or with a directory of its own, would upload where no other node can read. The result is
-        reused for a while, so a call before each upload is cheap.
+        A node with another URL, or with a directory of its own, would upload where no other node can read. Without a
+        renewal no upload is committed, so each would be repeated. The result is reused for a while, so a call before each
+        upload is cheap.
         """
+        failure = self._renewal_failure()
+        if failure is not None and self.why_not() is not None:
+            raise StoreError(failure)
         async with self._checking:
             valid_s = CHECK_S if self._check_failure is None else CHECK_AGAIN_S
             if self._now() - self._checked_at > valid_s:
@@ -165,16 +202,33 @@ class Owner:
             return "", None
         return found.content.decode(errors="replace"), found.version
 
+    def _renewal_failure(self) -> str | None:
+        """Why the last renewal has failed. Only the controller knows that."""
+        if self._last_renewal.controller_epoch != self._metadata.image.controller_epoch:
+            return None
+        return self._last_renewal.why_not
+
     async def _why_not_shared(self) -> str | None:
-        """None if this node finds a token of its cluster in its store."""
+        """None if this node finds the current token of its cluster in its store."""
         # Once a claim has a previous token, the controller has written the object `owner`.
         await self._metadata.wait_for(lambda image: bool(image.claim.previous), timeout_s=CHECK_S)
         claim = self._metadata.image.claim
         if not claim.previous:
-            return UNCONFIRMED
+            return self._renewal_failure() or UNCONFIRMED
         token, _ = await self.read(claim)
-        if _knows(claim, token):
+        for pause_s in SWAP_WAITS_S:
+            if token != claim.previous:
+                break
+            await sleep(pause_s)
+            token, _ = await self.read(claim)
+
+        if token == claim.token:
             return None
+        if token == claim.previous:
+            return self._renewal_failure() or (
+                f"the controller has not replaced {self._store.describe(_owner_name(claim))}, so uploads wait; "
+                "its problem with the claim has the store's answer"
+            )
         # The controller may have renewed the claim meanwhile.
         if await self._metadata.wait_for(lambda image: _knows(image.claim, token), timeout_s=METADATA_LAG_S):
             return None
@@ -186,11 +240,13 @@ class Owner:
         if not token:
             return (
                 f"{url} is missing; all nodes need the same object.store.url, and it must have the cluster's objects; "
-                f"if that object is lost, set object.store.takeover=keep:{MISSING}"
+                f"if only that object is lost, set object.store.takeover=keep:{MISSING}"
             )
         return (
-            f"{url} names another cluster with the same origin; if that is gone for good, set object.store.takeover "
-            f"to adopt:{token} to continue its history, or to keep:{token} to continue this one's"
+            f"{url} names another cluster with the same origin, or is an outdated copy; after a move, set "
+            "object.store.url back and follow the runbook move-to-another-bucket; a rehearsal needs no change; only if "
+            f"the other cluster is gone for good, set object.store.takeover to adopt:{token} to continue its history, "
+            f"or to keep:{token} to continue this one's, after reading in the runbook object-store what each deletes"
         )
 
 

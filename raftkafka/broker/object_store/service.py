@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from random import Random
 from typing import Final
 
@@ -17,9 +18,10 @@ from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.problems import ProblemKey, Symptom, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.object_store.garbage_collection import GarbageCollector
+from raftkafka.broker.object_store.local_starts import local_starts
 from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import UNCONFIRMED, Owner
-from raftkafka.broker.object_store.takeover import take_over
+from raftkafka.broker.object_store.takeover import TakeoverRefusedError, take_over
 from raftkafka.broker.requests.services import Services
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.changes import Changes
@@ -33,6 +35,8 @@ from raftkafka.ports.object_store import ObjectStore, StoreError
 
 RETRY_S: Final = 2.0
 """The shortest pause between two probes, or two renewals of the claim."""
+BUCKET_WRITE_GAP_S: Final = 1.0
+"""Google's store and R2 take one write a second to a name. A directory has no such limit."""
 COLLECTIONS_PER_GRACE: Final = 8
 COLLECTION_PAUSE_MAX_S: Final = 600.0
 """Garbage collection runs several times within `object.store.delete.delay.ms`, and at least this often."""
@@ -52,7 +56,9 @@ class StoreService(Service):
         self.objects = Objects(
             store, cache_bytes=settings.cache_bytes, prefix=lambda: metadata.image.claim.prefix, settings=log
         )
-        self.owner = Owner(store, metadata, services.controller.submit, random)
+        is_bucket = bool(settings.url) and not settings.url.startswith("file:")
+        write_gap_s = BUCKET_WRITE_GAP_S if is_bucket else 0.0
+        self.owner = Owner(store, metadata, services.controller.submit, random, write_gap_s=write_gap_s)
         self.garbage_collector = GarbageCollector(
             objects=self.objects,
             owner=self.owner,
@@ -65,6 +71,7 @@ class StoreService(Service):
         self._consensus = services.consensus
         self._metadata = metadata
         self._takeover = settings.takeover
+        self._local_starts = partial(local_starts, services)
         self._interval_s = max(RETRY_S, settings.task_interval_ms / 1000)
         grace_s = settings.delete_delay_ms / 1000
         self._collection_pause_s = min(grace_s / COLLECTIONS_PER_GRACE, COLLECTION_PAUSE_MAX_S)
@@ -135,8 +142,11 @@ class StoreService(Service):
         try:
             has_met_other_owner = self.owner.why_not() not in (None, UNCONFIRMED)
             if self._takeover and has_met_other_owner:
-                await take_over(self.objects, self.owner, self._metadata.image, self._takeover)
+                await take_over(self.objects, self.owner, self._metadata.image, self._takeover, self._local_starts)
             await self.owner.renew()
+        except TakeoverRefusedError:
+            self._claim_has_failed = False  # Each attempt lists all objects, so it is not repeated early.
+            raise
         except ApiError:
             _leave_problem_as_it_is()
             return

@@ -140,6 +140,25 @@ async def test_a_partition_with_an_unreadable_list_keeps_everything(controller, 
     assert controller.kinds() == before
 
 
+@pytest.mark.parametrize("suffix", [".0", ".manifest"])
+async def test_an_object_that_cannot_be_deleted_holds_up_no_other(controller, monkeypatch, suffix):
+    monkeypatch.setattr("raftkafka.broker.object_store.garbage_collection.DELETE_NAMES", 1)
+    store = controller.tier.store
+    held = min(each for each in store.objects if each.endswith(suffix))
+    store.fails = lambda method, name: (method, name) == ("delete", held)
+    controller.topics.clear()
+    await controller.run()
+    for _ in range(4):
+        with pytest.raises(StoreError, match=held):
+            await controller.run(GRACE_MS)
+    assert [name for name in store.objects if "/garbage/" not in name] == [held]
+    assert len(store.objects) == 2, "one garbage list has it"
+
+    store.fails = lambda method, name: False
+    await controller.run()
+    assert store.objects == {}
+
+
 async def test_foreign_objects_stay_and_a_damaged_list_is_replaced(controller):
     objects = controller.tier.store.objects
     stranger = min(objects).replace(PREFIX, "other")
