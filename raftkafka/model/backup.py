@@ -17,6 +17,9 @@ RESTORE_MARK: Final = "<backup>"
 
 `metadata/decide/restoring_topics.py` has the functions for such topics.
 """
+EMPTIED_NOTE: Final = "topics that retention will empty"
+EXPIRING_NOTE: Final = "topics with records that retention may delete at once"
+"""A plan's notes on retention begin with these two texts. `rk backup restore` stops at them."""
 
 
 @frozen
@@ -49,7 +52,7 @@ class RestoreReport:
     time_ms: Size = 0
     """The time of the restore point."""
     is_complete: bool = True
-    """False if the restore point may lack records, or have parts of transactions."""
+    """False if records or offsets may be missing, or transactions torn. A running restore then skips damaged offsets."""
     topics: int = 0
     partitions: int = 0
     size_bytes: Size = 0

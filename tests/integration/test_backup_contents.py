@@ -128,7 +128,7 @@ async def test_a_backup_that_is_switched_off_can_be_restored_and_continues_later
 
 
 @pytest.mark.parametrize("topic", ["", "t"], ids=["everything", "one topic"])
-async def test_a_topic_keeps_the_retention_that_it_inherited(tmp_path, topic):
+async def test_a_topic_keeps_a_longer_retention_that_it_inherited(tmp_path, topic):
     properties = {**with_backup(tmp_path), "log.retention.hours": "-1"}
     async with Cluster(properties=properties, topics=["t"]) as lost, Admin(lost.bootstrap) as admin:
         await admin.alter_configs({BROKERS: [AlterableConfig(name="log.retention.bytes", value="123456789")]})
@@ -138,7 +138,7 @@ async def test_a_topic_keeps_the_retention_that_it_inherited(tmp_path, topic):
     async with Cluster(properties={"log.retention.ms": "1"}) as new, Admin(new.bootstrap) as admin:
         await restore(admin, source_in(tmp_path), topic=topic)
         found = await configs_of(admin, ConfigResource(ResourceType.TOPIC, "t"))
-        assert (found["retention.ms"], found["retention.bytes"]) == ("-1", "123456789")
+        assert (found["retention.ms"], found["retention.bytes"]) == ("-1", "-1" if topic else "123456789")
         assert await configs_of(admin, BROKERS) == ({} if topic else {"log.retention.bytes": "123456789"})
 
 

@@ -168,7 +168,7 @@ class BackupService:
             case api.VerifyBackup():
                 return await self._verifications.progress(request, self._rounds)
             case api.RestoreBackup():
-                return await begin_restore(context, self._sources, request)
+                return await begin_restore(context, self._sources, request, now_ms=self._services.clock.now_ms())
             case api.CancelRestore():
                 await context.commit(lambda image: restores.cancel(image, request.restore_id))
                 return api.CancelRestoreResponse()

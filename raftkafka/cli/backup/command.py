@@ -7,8 +7,10 @@ output is a restore point: one moment to which a backup can bring the cluster ba
 from __future__ import annotations
 
 from asyncio import CancelledError
-from contextlib import closing
+from collections.abc import Sequence
+from contextlib import closing, suppress
 from dataclasses import replace
+from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 import click
@@ -17,23 +19,36 @@ from raftkafka.cli.admin import ask
 from raftkafka.cli.backup import report
 from raftkafka.cli.backup.following import HINT, follow
 from raftkafka.cli.backup.source import not_empty, source_of, source_options
+from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.consume.times import Time
 from raftkafka.cli.ending import FAILED
 from raftkafka.cli.live_line import LiveLine
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, counted, say, show
 from raftkafka.model.api.backup import DescribeBackupResponse, VerifyBackupResponse
-from raftkafka.model.backup import RestoreReport, RestoreState
+from raftkafka.model.backup import EMPTIED_NOTE, EXPIRING_NOTE, RestoreReport, RestoreState
 from raftkafka.model.disk_room import size_text
 from raftkafka.model.errors import ApiError, ErrorCode
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
 
+
+class _ZonedTime(Time):
+    """A time that says so if it is taken as UTC, because the operator may have read it from a local clock."""
+
+    def convert(self, value: str, param: click.Parameter | None, ctx: click.Context | None) -> int:
+        time_ms = super().convert(value, param, ctx)
+        with suppress(ValueError):
+            if not value.isdecimal() and datetime.fromisoformat(value).tzinfo is None:
+                say(f"{value} has no zone, and is taken as UTC")
+        return time_ms
+
+
 _at_option: Final = click.option(
     "--at",
     metavar="TIME",
-    type=Time(),
+    type=_ZonedTime(),
     help="Use the newest point up to this time: 2024-05-31T13:30:00Z (UTC if it has no zone), or 90m for 90 minutes ago.",
 )
 
@@ -51,6 +66,26 @@ def _at_ms(at: int | None) -> int:
     return -1 if at is None else at
 
 
+def _configs(pairs: Sequence[str]) -> dict[str, str]:
+    configs = []
+    for pair in pairs:
+        key, equals, value = pair.partition("=")
+        if not equals or not key.strip():
+            raise click.BadParameter(f"{pair!r} is not KEY=VALUE", param_hint="--config")
+        configs.append((key.strip(), value.strip()))
+    return one_value_each(configs, "--config")
+
+
+def _refuse_expiry(plan: RestoreReport) -> None:
+    """Retention applies as soon as a topic opens, so the operator decides before the restore begins."""
+    for note in plan.notes:
+        if note.startswith((EMPTIED_NOTE, EXPIRING_NOTE)):
+            advice = (
+                "keep the records with --config retention.ms=-1 --config retention.bytes=-1, or give --accept-expiry"
+            )
+            raise ApiError(ErrorCode.POLICY_VIOLATION, f"{note}; {advice}")
+
+
 @click.group(no_args_is_help=True)
 def backup() -> None:
     """Inspect the continuous backup, and restore from it.
@@ -63,10 +98,15 @@ def backup() -> None:
 @backup.command()
 @click.option("--wait", is_flag=True, help="Follow a running restore until it ends.")
 @cluster_options
-def status(wait: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
-    """Show the age of the last point, a problem, and the last restore."""
+def status(wait: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> int:
+    """Show the age of the last point, a problem, and the last restore.
+
+    With --wait, it exits with 1 if the restore that it follows cannot go on or is cancelled.
+    """
+    is_unfinished = False
 
     async def describe(admin: Admin) -> DescribeBackupResponse:
+        nonlocal is_unfinished
         found = await admin.describe_backup()
         if not wait or found.restore is None or found.restore.state is not RestoreState.RUNNING:
             return found
@@ -76,10 +116,15 @@ def status(wait: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> No
             # The status below shows a restore that is cancelled or stuck.
             if error.code not in (ErrorCode.RESOURCE_NOT_FOUND, ErrorCode.KAFKA_STORAGE_ERROR):
                 raise
+            is_unfinished = True
         return await admin.describe_backup()
 
     found = ask(bootstrap_server, timeout_ms, describe)
     show(report.document(found) if json else report.status(found))
+    if is_unfinished:
+        say("the restore is not done")
+        return FAILED
+    return 0
 
 
 @backup.command("list")
@@ -126,7 +171,13 @@ def verify(at: int | None, bootstrap_server: str, timeout_ms: int, json: bool, *
 @_at_option
 @click.option("--topic", metavar="NAME", callback=not_empty, help="Restore only this topic and its group offsets.")
 @click.option("--as", "new_name", metavar="NEW", callback=not_empty, help="The name that this topic gets.")
-@click.option("--partial", is_flag=True, help="Also accept a partial point, in which transactions may be torn.")
+@click.option("--config", metavar="KEY=VALUE", multiple=True, help="A config of the restored topics; may be repeated.")
+@click.option("--accept-expiry", is_flag=True, help="Go on although retention may delete restored records at once.")
+@click.option(
+    "--partial",
+    is_flag=True,
+    help="Also accept a partial point, in which transactions may be torn, and the loss of damaged group offsets.",
+)
 @click.option("--dry-run", is_flag=True, help="Only show the plan.")
 @click.option("--no-wait", is_flag=True, help="Return when the restore has begun.")
 @source_options
@@ -134,6 +185,8 @@ def restore(
     at: int | None,
     topic: str,
     new_name: str,
+    config: Sequence[str],
+    accept_expiry: bool,
     partial: bool,
     dry_run: bool,
     no_wait: bool,
@@ -150,6 +203,7 @@ def restore(
     if new_name and not topic:
         raise click.UsageError("--as needs --topic", click.get_current_context())
     source = source_of(**options)
+    configs = _configs(config)
     plan = RestoreReport()  # It stays empty until the controller has sent one.
 
     def on_plan(received: RestoreReport) -> bool:
@@ -158,12 +212,20 @@ def restore(
         plan = received
         if not json:
             show(report.restore("plan: restore", topic, new_name, plan))
+        if not (dry_run or accept_expiry):
+            _refuse_expiry(plan)
         return not dry_run
 
     async def run(admin: Admin) -> _Outcome:
         try:
             restore_id = await admin.restore_backup(
-                source, at_ms=_at_ms(at), topic=topic, new_name=new_name, allows_partial=partial, on_plan=on_plan
+                source,
+                at_ms=_at_ms(at),
+                topic=topic,
+                new_name=new_name,
+                allows_partial=partial,
+                configs=configs,
+                on_plan=on_plan,
             )
         except CancelledError:
             say(f"the restore may have begun; {HINT}" if plan.time_ms else "nothing was changed")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from asyncio.tasks import sleep
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from secrets import token_hex
 from typing import Final
@@ -58,12 +58,23 @@ class BackupAdministration(ControllerCalls):
         topic: str = "",
         new_name: str = "",
         allows_partial: bool = False,
+        configs: Mapping[str, str] | None = None,
         on_plan: Callable[[RestoreReport], bool] = lambda _: True,
     ) -> str | None:
-        """Begin a restore and return its id, unless `on_plan` returns False. The cluster carries it out by itself."""
-        names, kind = {"topic": topic, "new_name": new_name}, api.RestoreBackupResponse
+        """Begin a restore and return its id, unless `on_plan` returns False. The cluster carries it out by itself.
+
+        `configs` replace those of the restored topics. Retention applies as soon as a topic opens, so read the plan's notes.
+        """
+        kind = api.RestoreBackupResponse
         request = api.RestoreBackup(
-            restore_id=token_hex(16), source=source, at_ms=at_ms, allows_partial=allows_partial, is_plan=True, **names
+            restore_id=token_hex(16),
+            source=source,
+            at_ms=at_ms,
+            topic=topic,
+            new_name=new_name,
+            allows_partial=allows_partial,
+            is_plan=True,
+            configs=tuple((configs or {}).items()),
         )
         planned = await self._ask_controller(request, kind, ability=_ABILITY, right="Alter", work_s=_STORE_S)
         if not on_plan(planned.plan):

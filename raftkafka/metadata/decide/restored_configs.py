@@ -1,8 +1,8 @@
 """The configs that restored topics get. Layer 1, pure.
 
 A topic inherits its retention from its cluster's defaults. With another cluster's defaults, restored records could be
-deleted as soon as their topic opens. So a restore point notes these defaults, and a restore sets those that differ on the
-topics. `saved` is always the image in a restore point, and `image` that of this cluster.
+deleted as soon as their topic opens. So a restore point notes these defaults, and a restore sets those that keep more on
+the topics. `saved` is always the image in a restore point, and `image` that of this cluster.
 """
 
 from __future__ import annotations
@@ -14,11 +14,13 @@ from typing import Final
 from raftkafka.metadata.decide.tiered_configs import why_not_tiered
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.metadata.links import follows
-from raftkafka.metadata.topic_configs import TOPIC_CONFIGS
+from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, spelled
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import TIERING
 from raftkafka.model.settings.dynamic import overlaid
 from raftkafka.model.settings.keys import BY_NAME
 from raftkafka.model.settings.values import Settings
+from raftkafka.model.topics import SCHEMAS_TOPIC
 
 _RETENTION_CONFIGS: Final = ("cleanup.policy", "retention.bytes", "retention.ms")
 
@@ -36,19 +38,57 @@ def cluster_configs(image: Image) -> dict[str, str]:
     return {name: value for name, value in configs.items() if name not in _RETENTION_CONFIGS}
 
 
-def inherited(image: Image, settings: Settings, saved: Image, *, is_whole_cluster: bool) -> dict[str, str]:
-    """The defaults that the saved topics had, and would not have here after the restore."""
+def defaults_afterwards(image: Image, settings: Settings, saved: Image, *, is_whole_cluster: bool) -> dict[str, str]:
+    """This cluster's defaults of retention after the restore."""
     configs_afterwards = cluster_configs(image)
     if is_whole_cluster:
         # Such a restore also adds the cluster-wide configs that are not set here.
         configs_afterwards = {**cluster_configs(saved), **configs_afterwards}
-    ours = _retention_defaults(overlaid(settings, configs_afterwards))
+    return _retention_defaults(overlaid(settings, configs_afterwards))
+
+
+def inherited(image: Image, settings: Settings, saved: Image, *, is_whole_cluster: bool) -> dict[str, str]:
+    """The defaults that the saved topics had, where those of this cluster would delete more.
+
+    A shorter retention is not inherited, because it may be the mistake that the restore is to undo.
+    """
+    ours = defaults_afterwards(image, settings, saved, is_whole_cluster=is_whole_cluster)
     theirs = saved.broker_configs.get(ALL_BROKERS, {})
-    return {name: theirs[name] for name, value in ours.items() if name in theirs and theirs[name] != value}
+    return {name: theirs[name] for name in ours if name in theirs and _deletes_more(name, ours[name], theirs[name])}
 
 
-def configs_for(image: Image, settings: Settings, name: str, saved_configs: Mapping[str, str]) -> dict[str, str]:
-    """The configs of the restored topic `name`. Those that name brokers go, and those of tiering if it is impossible here."""
+def _deletes_more(name: str, ours: str, theirs: str) -> bool:
+    if name == "cleanup.policy":
+        return any(policy in ours and policy not in theirs for policy in ("compact", "delete"))
+    if int(ours) < 0:
+        return False
+    return int(theirs) < 0 or int(theirs) > int(ours)
+
+
+def configs_for(
+    image: Image,
+    settings: Settings,
+    name: str,
+    saved_configs: Mapping[str, str],
+    *,
+    overrides: Mapping[str, str] | None = None,
+) -> dict[str, str]:
+    """The configs of the restored topic `name`. The operator's valid `overrides` apply to all but the registry's topic.
+
+    Raises ApiError if they conflict with the topic's tiering.
+    """
+    configs = _applicable(image, settings, name, saved_configs)
+    if not overrides or name == SCHEMAS_TOPIC:
+        return configs
+    configs.update(spelled(overrides, image.feature_level))
+    why = why_not_tiered(image, settings, name, configs)
+    if why is not None:
+        raise ApiError(ErrorCode.INVALID_CONFIG, f"--config does not suit topic {name!r}: {why}")
+    return configs
+
+
+def _applicable(image: Image, settings: Settings, name: str, saved_configs: Mapping[str, str]) -> dict[str, str]:
+    """The configs that name brokers go, and those of tiering if it is impossible here."""
     configs = {key: value for key, value in saved_configs.items() if follows(key)}
     if why_not_tiered(image, settings, name, configs) is None:
         return configs

@@ -16,6 +16,7 @@ from raftkafka.metadata.decide import restoring_topics
 from raftkafka.metadata.decide.restored_configs import cluster_configs
 from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
 from raftkafka.metadata.links import range_above
+from raftkafka.metadata.topic_configs import why_invalid
 from raftkafka.model.api.backup import RestoreBackup
 from raftkafka.model.api.backup_steps import FilledLog
 from raftkafka.model.backup import RestoreState
@@ -26,6 +27,10 @@ from raftkafka.model.slices import sliced
 from raftkafka.model.topics import INTERNAL_TOPICS, SCHEMAS_TOPIC, why_illegal
 
 ID_CHARS_MAX: Final = 64
+_SCHEMAS_EXIST: Final = (
+    f"topic {SCHEMAS_TOPIC!r} exists; to replace its schemas, restart the nodes without schema.registry.listener, "
+    "delete the topic, restore, and set the listener again"
+)
 
 
 def restorable(saved: Image, name: str = "") -> list[Topic]:
@@ -48,6 +53,7 @@ def check(image: Image, request: RestoreBackup) -> None:
             f"a restore needs feature level {BACKUP}, and the cluster has {image.feature_level}; run rk cluster upgrade",
         )
     _check_names(request)
+    _check_configs(request)
 
     running = image.backup.running
     if running is not None:
@@ -56,13 +62,17 @@ def check(image: Image, request: RestoreBackup) -> None:
 
     if request.topic:
         name = request.new_name or request.topic
+        if name == SCHEMAS_TOPIC and name in image.topic_ids:
+            raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, _SCHEMAS_EXIST)
         if name in image.topic_ids:
             text = f"topic {name!r} exists; delete it first, or restore it under another name with --as"
             raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, text)
         return
     existing = restorable(image)
+    if [each.name for each in existing] == [SCHEMAS_TOPIC]:
+        raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, _SCHEMAS_EXIST)
     if existing:
-        text = f"this cluster has topics, such as {existing[0].name!r}; use nodes with empty directories, or --topic"
+        text = f"this cluster has topics, such as {existing[0].name!r}; delete them, use empty directories, or give --topic"
         raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, text)
 
 
@@ -80,6 +90,15 @@ def _check_names(request: RestoreBackup) -> None:
         why = why_illegal(name)
         if why:
             raise ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, why)
+
+
+def _check_configs(request: RestoreBackup) -> None:
+    if request.configs and (request.new_name or request.topic) == SCHEMAS_TOPIC:
+        raise ApiError(ErrorCode.INVALID_CONFIG, f"topic {SCHEMAS_TOPIC!r} keeps its saved configs")
+    for key, value in sliced(request.configs):
+        why = why_invalid(key, value)
+        if why is not None:
+            raise ApiError(ErrorCode.INVALID_CONFIG, why)
 
 
 def add_missing(image: Image, saved: Image) -> Iterator[Command]:

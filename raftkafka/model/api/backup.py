@@ -173,7 +173,8 @@ class RestoreBackup(Request):
     """Begins a restore from the newest restore point up to `at_ms`, or from the newest of all if that is -1.
 
     Without a `topic`, everything is restored into an empty cluster. A topic gets `new_name` if that is set. The client chooses
-    `restore_id`, so the request may be repeated. With `is_plan`, nothing changes.
+    `restore_id`, so the request may be repeated. With `is_plan`, nothing changes. `configs` replace those of the restored
+    topics. `allows_partial` accepts a partial restore point, and the loss of groups' offsets that are in damaged objects.
     """
 
     api_key: ClassVar[int] = 10_028
@@ -185,6 +186,7 @@ class RestoreBackup(Request):
     new_name: str = ""
     allows_partial: bool = False
     is_plan: bool = False
+    configs: Annotated[tuple[tuple[str, str], ...], LAST_UNLESS_DEFAULT] = ()
 
 
 @frozen
@@ -192,7 +194,7 @@ class RestoreBackupResponse(Response):
     """`prefix` and the plan's time select the same restore point again.
 
     TOPIC_ALREADY_EXISTS: the restore would overwrite something. RESOURCE_NOT_FOUND: there is no such restore point or topic.
-    KAFKA_STORAGE_ERROR: the store cannot be read. POLICY_VIOLATION: another restore is running.
+    KAFKA_STORAGE_ERROR: the store cannot be read. POLICY_VIOLATION: another restore is running, or the disks are too small.
     """
 
     error_code: ErrorCode = ErrorCode.NONE

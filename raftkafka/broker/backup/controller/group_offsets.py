@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import aclosing
-from typing import Final
+from typing import Final, NamedTuple
 
 from raftkafka.broker.backup.controller.leader_requests import ask
 from raftkafka.broker.backup.downloads import downloaded
@@ -33,7 +33,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NO_TOPIC_ID, NodeId, TimestampMs, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import OFFSETS_TOPIC
-from raftkafka.ports.object_store import StoreError
+from raftkafka.ports.object_store import BadObjectError, StoreError
 from raftkafka.share import snapshot
 from raftkafka.storage.backup.points import Point
 
@@ -46,31 +46,49 @@ _LASTING_REFUSALS: Final = (ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.INVALID_COMM
 """A group of another kind has the name, or the group is too large. No retry changes that."""
 
 
+class SavedPositions(NamedTuple):
+    """What a restore point has of the groups."""
+
+    parts: list[GroupPositions]
+    gaps: list[str]
+    """Why each skipped piece of `__consumer_offsets` could not be read."""
+
+
 async def read_positions(
-    reader: BackupReader, prefix: str, point: Point, new_ids: Mapping[TopicId, TopicId]
-) -> list[GroupPositions]:
+    reader: BackupReader, prefix: str, point: Point, new_ids: Mapping[TopicId, TopicId], *, skips_damage: bool
+) -> SavedPositions:
     """The positions that groups had in the topics of `new_ids` at the restore point. Raises StoreError."""
+    found = SavedPositions(parts=[], gaps=[])
     offsets_topic = point.image.topic_by_name(OFFSETS_TOPIC)
     if offsets_topic is None:
-        return []
-    found: list[GroupPositions] = []
+        return found
     for partition in offsets_topic.partitions:
         key = TopicIdPartition(offsets_topic.topic_id, partition.index)
-        groups = await _replay(reader, prefix, point, key)
-        found += await in_slices(_positions_of_groups, groups, point, new_ids, is_whole=point.trails[key].is_whole)
+        groups, gaps = await _replay(reader, prefix, point, key)
+        if gaps and not skips_damage:
+            raise BadObjectError(f"{gaps[0]}; it has offsets of groups, and a restore with --partial does without them")
+        is_whole = point.trails[key].is_whole and not gaps
+        found.parts.extend(await in_slices(_positions_of_groups, groups, point, new_ids, is_whole=is_whole))
+        found.gaps.extend(gaps)
     return found
 
 
-async def _replay(reader: BackupReader, prefix: str, point: Point, key: TopicIdPartition) -> LoadedGroups:
-    """Load one saved partition of `__consumer_offsets`, as its coordinator would."""
+async def _replay(
+    reader: BackupReader, prefix: str, point: Point, key: TopicIdPartition
+) -> tuple[LoadedGroups, list[str]]:
+    """Load one saved partition of `__consumer_offsets`, as its coordinator would. Also return what is damaged."""
     groups = LoadedGroups(GroupLimits(), None, lambda _: 0)
+    gaps = []
     wanted = [(None, piece) async for piece in reader.pieces(prefix, key, point.trails[key], 0)]
     async with aclosing(downloaded(reader, wanted)) as arriving:
         async for _, _, content in arriving:
-            if isinstance(content, StoreError):
+            if isinstance(content, BadObjectError):
+                gaps.append(str(content))
+            elif isinstance(content, StoreError):
                 raise content
-            await in_slices(feed_batches, bytes(content), groups)
-    return groups
+            else:
+                await in_slices(feed_batches, bytes(content), groups)
+    return groups, gaps
 
 
 def _positions_of_groups(

@@ -21,6 +21,8 @@ from raftkafka.storage.backup.names import PointId
 
 NAMES_MAX: Final = 5
 """The most names that a message lists."""
+CLOCK_SLACK_MS: Final = 5_000
+"""The operator's clock may be so far ahead of the controller's."""
 
 
 async def find_backups(reader: BackupReader, cluster: str) -> list[Catalog]:
@@ -50,13 +52,29 @@ def backup_for_cluster(backups: Sequence[Catalog], *, own_prefix: str, at_ms: in
     """
     with_topics = [each for each in backups if _may_have_any_topic(each, at_ms)]
     of_other_clusters = [each for each in backups if each.prefix != own_prefix]
-    return _only(with_topics or of_other_clusters or backups)
+    return _only(with_topics or of_other_clusters or backups, own_prefix)
 
 
 def backup_for_topic(backups: Sequence[Catalog], topic: str, *, own_prefix: str, at_ms: int) -> Catalog:
-    """The backup for a restore of one topic. Among those that may have it, the cluster's own is preferred. May pause."""
+    """The backup for a restore of one topic. May pause.
+
+    A client may have created the name in a cluster that replaces a lost one. So the cluster's own backup is preferred only
+    to the one from which its topic was restored.
+    """
     with_topic = [each for each in backups if _may_have_topic(each, topic, at_ms)]
-    return _own_or_only(with_topic or backups, own_prefix)
+    if not with_topic:
+        return _own_or_only(backups, own_prefix)
+    for own in [each for each in with_topic if each.prefix == own_prefix]:
+        with_topic = [each for each in with_topic if each is own or not _continues(own, each, topic)]
+    return _only(with_topic, own_prefix)
+
+
+def _continues(own: Catalog, other: Catalog, name: str) -> bool:
+    """Whether the topic of this name in `own` began as a copy of the one in `other`."""
+    topic = own.newest_readable.image.topic_by_name(name)
+    if topic is None or topic.mirror is None:
+        return False
+    return other.newest_readable.image.topic_ids.get(name) == topic.mirror.source_topic_id
 
 
 def backup_for_verification(backups: Sequence[Catalog], *, own_prefix: str, at_ms: int) -> Catalog:
@@ -88,15 +106,30 @@ def _begins_after(backup: Catalog, at_ms: int) -> bool:
 
 def _own_or_only(backups: Sequence[Catalog], own_prefix: str) -> Catalog:
     own = [each for each in backups if each.prefix == own_prefix]
-    return _only(own or backups)
+    return _only(own or backups, own_prefix)
 
 
-def _only(backups: Sequence[Catalog]) -> Catalog:
+def _only(backups: Sequence[Catalog], own_prefix: str) -> Catalog:
     """The one backup that is left. Among several, the operator must choose."""
     if len(backups) > 1:
-        choices = some([f"{each.prefix} (until {time_of(each.ids[-1])})" for each in backups], NAMES_MAX)
+        choices = some([_described(each, own_prefix) for each in backups], NAMES_MAX)
         raise ApiError(ErrorCode.INVALID_REQUEST, f"several clusters have backups; choose with --cluster: {choices}")
     return backups[0]
+
+
+def _described(backup: Catalog, own_prefix: str) -> str:
+    whose = "this cluster, " if backup.prefix == own_prefix else ""
+    return f"{backup.prefix} ({whose}until {time_of(backup.ids[-1])})"
+
+
+def refuse_future(backups: Sequence[Catalog], at_ms: int, *, now_ms: int) -> None:
+    """A time in the future is usually a local one that was taken as UTC. It would select the newest restore point."""
+    if at_ms <= now_ms + CLOCK_SLACK_MS:
+        return
+    # A restore point that was saved by a wrong clock can still be selected by its exact time.
+    if not any(each.time_ms == at_ms for backup in backups for each in backup.ids):
+        text = f"--at is in the future: it is now {_time_text(now_ms)}; give a local time with its zone, such as +09:00"
+        raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, text)
 
 
 def usable_points(ids: Sequence[PointId], *, allows_partial: bool) -> list[PointId]:
@@ -118,5 +151,9 @@ def choose_point(ids: Sequence[PointId], at_ms: int, *, allows_partial: bool = F
 
 def time_of(point_id: PointId) -> str:
     """A restore point's time in UTC, in the form that `--at` accepts."""
-    moment = datetime.fromtimestamp(point_id.time_ms / 1000, UTC)
-    return f"{moment:%Y-%m-%dT%H:%M:%S}.{point_id.time_ms % 1000:03d}Z"
+    return _time_text(point_id.time_ms)
+
+
+def _time_text(time_ms: int) -> str:
+    moment = datetime.fromtimestamp(time_ms / 1000, UTC)
+    return f"{moment:%Y-%m-%dT%H:%M:%S}.{time_ms % 1000:03d}Z"

@@ -16,7 +16,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from raftkafka.broker.backup.controller.group_offsets import read_positions, send_positions
+from raftkafka.broker.backup.controller.group_offsets import SavedPositions, read_positions, send_positions
 from raftkafka.broker.backup.controller.point_choice import NAMES_MAX
 from raftkafka.broker.backup.controller.restore_fill import Fills
 from raftkafka.broker.backup.controller.restore_start import create_missing_topics, point_of
@@ -38,6 +38,7 @@ from raftkafka.model.kafka_types import fitted
 from raftkafka.model.listing import some
 from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import BadObjectError, StoreError
+from raftkafka.storage.backup.points import Point
 
 _log = logging.getLogger("raftkafka.backup")
 
@@ -104,8 +105,9 @@ class Restorer:
         targets = await in_slices(_targets_in, self._context.store.image)
         topic_ids = set(targets.new_ids.values())
 
-        groups = await read_positions(reader, prefix, point, targets.new_ids)
-        refused = await send_positions(self._context, groups)
+        accepts_gaps = not self.restore.report.is_complete
+        positions = await read_positions(reader, prefix, point, targets.new_ids, skips_damage=accepts_gaps)
+        refused = await send_positions(self._context, positions.parts)
         await self._commit(lambda image: restoring_topics.publish_group_offsets(image, targets.new_ids.values()))
         if not self._is_last_step_failing:
             runner.succeeded()  # Whatever an earlier attempt has met in these steps is over.
@@ -117,8 +119,7 @@ class Restorer:
             if not self._context.store.image.topics.keys() >= topic_ids:
                 raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, "a topic was deleted meanwhile, and is created again")
 
-        restored_groups = {each.group_id for each in groups} - refused
-        report = _final_report(self.restore.report, groups=len(restored_groups), refused_groups=refused)
+        report = _final_report(self.restore.report, point, positions, refused_groups=refused)
         try:
             await self._finish(point.image, fills, report)
         except ApiError:
@@ -172,12 +173,18 @@ def _targets_in(image: Image) -> _Targets:
     return _Targets(new_ids=new_ids, saved_partitions=saved_partitions)
 
 
-def _final_report(plan: RestoreReport, *, groups: int, refused_groups: Collection[str]) -> RestoreReport:
+def _final_report(
+    plan: RestoreReport, point: Point, positions: SavedPositions, *, refused_groups: Collection[str]
+) -> RestoreReport:
     notes = plan.notes
     if refused_groups:
         names = some(sorted(refused_groups), NAMES_MAX)
         notes += (f"groups that are not restored, because of their kind here or their size: {names}",)
-    return replace(plan, groups=groups, notes=notes)
+    if positions.gaps:
+        causes = some(sorted(set(positions.gaps)), NAMES_MAX, separator="; ")
+        notes += (fitted(f"groups may have wrong offsets or none, so check them before they start: {causes}"),)
+    groups = {each.group_id for each in positions.parts}.difference(refused_groups)
+    return replace(plan, is_complete=point.id.is_complete and not positions.gaps, groups=len(groups), notes=notes)
 
 
 def describe_stored(restore: Restore) -> DescribedRestore:

@@ -7,26 +7,29 @@ the saved cluster, or from what the request may have meant. A restore never cuts
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import NamedTuple
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final, NamedTuple
 
-from raftkafka.broker.backup.controller import point_choice
+from raftkafka.broker.backup.controller import point_choice, restore_notes
 from raftkafka.broker.backup.controller.point_choice import NAMES_MAX, time_of
 from raftkafka.broker.backup.reader import BackupReader, Catalog
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.decide.mirror_replicas import broker_count, fewest_replicas
 from raftkafka.metadata.decide.restores import restorable
-from raftkafka.metadata.decide.tiered_configs import why_not_tiered
-from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
+from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.api.backup import RestoreBackup
 from raftkafka.model.backup import RestoreReport
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.listing import some
 from raftkafka.model.slices import sliced
+from raftkafka.ports.object_store import BadObjectError
 from raftkafka.storage.backup.names import PointId
-from raftkafka.storage.backup.points import Point
+from raftkafka.storage.backup.points import NO_TRAIL, Point
+
+PARTIAL_LEAD_MS: Final = 3_000
+"""If a partial restore point has more records and is newer by more than this, the operator must choose."""
 
 
 class RestorePlan(NamedTuple):
@@ -38,21 +41,78 @@ class RestorePlan(NamedTuple):
     report: RestoreReport
 
 
-async def plan_restore(context: ControllerContext, reader: BackupReader, request: RestoreBackup) -> RestorePlan:
+async def plan_restore(
+    context: ControllerContext, reader: BackupReader, request: RestoreBackup, *, now_ms: int
+) -> RestorePlan:
     """Raises StoreError, or ApiError with one line for the operator."""
     backups = await point_choice.find_backups(reader, request.source.cluster)
+    point_choice.refuse_future(backups, request.at_ms, now_ms=now_ms)
     backup = await in_slices(_choose_backup, backups, context.store.image, request)
+    point, notes = await _find_point(context, reader, backup, request)
+    if not request.allows_partial:
+        notes += await _compare_with_partial(context, reader, backup, point, request)
+
+    # A new cluster soon has a backup of its own, also in a store that lacks the one which is meant.
+    is_named = request.source.cluster == backup.prefix
+    if not is_named and not await in_slices(restorable, point.image):
+        text = (
+            f"there is no backup with topics at {reader.store.describe('')}: that of {backup.prefix} has none at "
+            f"{time_of(point.id)}; check the store and --at, or choose this backup with --cluster"
+        )
+        raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, text)
+    report = await in_slices(_report, context, backup, point, request, notes)
+    return RestorePlan(prefix=backup.prefix, point=point, report=report)
+
+
+async def _find_point(
+    context: ControllerContext, reader: BackupReader, backup: Catalog, request: RestoreBackup
+) -> tuple[Point, list[str]]:
+    """The restore point for the request, and the notes on that choice."""
     point_id = point_choice.choose_point(backup.ids, request.at_ms, allows_partial=request.allows_partial)
     point = await reader.point(backup.prefix, point_id)
-
-    notes: list[str] = []
     if request.topic:
-        point, notes = await _point_with_topic(context, reader, backup, point, request)
-    hint = _hint_at_partial_point(backup, point_id, request.at_ms)
-    if hint is not None and point.id == point_id:
-        notes.append(hint)
-    report = await in_slices(_report, context, point, request, notes)
-    return RestorePlan(prefix=backup.prefix, point=point, report=report)
+        return await _point_with_topic(context, reader, backup, point, request)
+    return point, []
+
+
+async def _compare_with_partial(
+    context: ControllerContext, reader: BackupReader, backup: Catalog, complete: Point, request: RestoreBackup
+) -> list[str]:
+    """The note on what `--partial` would get instead. Raises ApiError if that is much more.
+
+    One partition without a leader makes all restore points partial, while the other topics are saved as ever.
+    """
+    if all(each.is_complete for each in backup.ids if each.number > complete.id.number):
+        return []
+    try:
+        partial, _ = await _find_point(context, reader, backup, replace(request, allows_partial=True))
+    except (ApiError, BadObjectError):
+        hint = _hint_at_partial_point(backup, complete.id, request.at_ms)
+        return [] if hint is None else [hint]
+    if partial.id.is_complete:
+        return []
+
+    ahead = await in_slices(_topics_with_more, partial, complete, request.topic)
+    if not ahead:
+        return [f"a partial point from {time_of(partial.id)} is newer; --partial accepts it"]
+    text = f"a partial point from {time_of(partial.id)} has newer records of {some(ahead, NAMES_MAX)}; --partial accepts it"
+    if partial.id.time_ms - complete.id.time_ms > PARTIAL_LEAD_MS:
+        text += f", and --at {time_of(complete.id)} takes the last complete point without them"
+        raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, text)
+    return [text]
+
+
+def _topics_with_more(newer: Point, older: Point, name: str) -> list[str]:
+    """The topics of which `newer` has records that `older` lacks: all of them, or only that of this `name`. May pause."""
+
+    def has_more(key: TopicIdPartition) -> bool:
+        return newer.trails[key].saved_end > older.trails.get(key, NO_TRAIL).saved_end
+
+    return [
+        topic.name
+        for topic in sliced(restorable(newer.image, name))
+        if any(has_more(TopicIdPartition(topic.topic_id, each.index)) for each in sliced(topic.partitions))
+    ]
 
 
 def size_of(point: Point, topics: Sequence[Topic]) -> int:
@@ -115,21 +175,24 @@ def _points_before_deletions(backup: Catalog, chosen: Point, request: RestoreBac
     return sorted(found)
 
 
-def _report(context: ControllerContext, point: Point, request: RestoreBackup, notes: Sequence[str]) -> RestoreReport:
+def _report(
+    context: ControllerContext, backup: Catalog, point: Point, request: RestoreBackup, notes: Sequence[str]
+) -> RestoreReport:
     """May pause."""
     saved = point.image
     topics = restorable(saved, request.topic)
     all_notes = list(notes)
     if not point.id.is_complete:
         all_notes.append("the point is partial: transactions may be torn, and groups may be ahead of their output")
-    all_notes += _notes_on_topics(context, point, topics)
+    all_notes += restore_notes.on_topics(context, point, topics)
+    all_notes += restore_notes.on_request(context.store.image, request)
 
     users = 0
     acls = 0
     if not request.topic:
         users = len({each.user for each in sliced(saved.credentials)})
         acls = len(saved.acls)
-        all_notes += _notes_on_cluster(context.store.image, saved)
+        all_notes += restore_notes.on_cluster(context.store.image, point, backup.newest_readable.image)
 
     return RestoreReport(
         cluster_id=saved.cluster_id,
@@ -142,49 +205,3 @@ def _report(context: ControllerContext, point: Point, request: RestoreBackup, no
         acls=acls,
         notes=tuple(all_notes),
     )
-
-
-def _notes_on_topics(context: ControllerContext, point: Point, topics: Sequence[Topic]) -> list[str]:
-    """How the restored topics will differ from the saved ones. May pause."""
-    image = context.store.image
-    brokers = broker_count(image)
-    incomplete = {key.topic_id for key, trail in sliced(point.trails.items()) if not trail.is_whole}
-    saved_defaults = point.image.broker_configs.get(ALL_BROKERS, {})
-    # The image's time is recent in a cluster that is new or has a backup.
-    age_ms = image.time_ms - point.id.time_ms
-
-    def cannot_be_tiered(topic: Topic) -> bool:
-        return why_not_tiered(image, context.live.file, topic.name, topic.configs) is not None
-
-    def has_expired(topic: Topic) -> bool:
-        configs = {**saved_defaults, **topic.configs}
-        return "delete" in configs.get("cleanup.policy", "") and 0 <= int(configs.get("retention.ms", -1)) < age_ms
-
-    def names_of(applies: Callable[[Topic], bool]) -> list[str]:
-        return [topic.name for topic in sliced(topics) if applies(topic)]
-
-    return _notes(
-        {
-            "topics that lack their newest records": names_of(lambda topic: topic.topic_id in incomplete),
-            f"topics that get only {brokers} of their replicas": names_of(lambda it: fewest_replicas(it) > brokers),
-            "topics that cannot be tiered here, and need room on the disks": names_of(cannot_be_tiered),
-            "topics that retention will empty": names_of(has_expired),
-            "mirrors that become ordinary topics": names_of(lambda topic: topic.is_mirrored),
-        }
-    )
-
-
-def _notes_on_cluster(image: Image, saved: Image) -> list[str]:
-    """What a restore of everything leaves out. May pause."""
-    existing_users = {each.user for each in sliced(image.credentials) if each in saved.credentials}
-    return _notes(
-        {
-            "links that are not restored": list(saved.links),
-            "users who exist here, and keep their passwords": sorted(existing_users),
-        }
-    )
-
-
-def _notes(names_by_text: Mapping[str, Sequence[str]]) -> list[str]:
-    """One note for each text that applies to any name."""
-    return [f"{text}: {some(names, NAMES_MAX)}" for text, names in names_by_text.items() if names]

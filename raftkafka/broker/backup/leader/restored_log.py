@@ -85,8 +85,8 @@ class LogFill:
         """Append a downloaded piece, or raise the failure of its download. May pause."""
         if isinstance(content, StoreError):
             raise content
-        frees_its_own_space = self.partition.log.config.is_tiered
-        if not (frees_its_own_space or self.partition.space.takes_copy(piece.size)):
+        # A tiered log waits too: it frees space only as fast as it uploads.
+        if not self.partition.space.takes_copy(piece.size):
             raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, "its leader's disk is nearly full, or has replicas to repair")
 
         # The leader epoch of each batch is overwritten, which needs a writable copy.

@@ -14,7 +14,7 @@ from raftkafka.cli.consume.times import Time
 from raftkafka.cli.main import main
 from raftkafka.client.admin import backup_admin
 from raftkafka.model.api import backup as api
-from raftkafka.model.backup import RestoreReport, RestoreState
+from raftkafka.model.backup import EMPTIED_NOTE, EXPIRING_NOTE, RestoreReport, RestoreState
 from raftkafka.model.errors import ApiError, ErrorCode
 
 PLAN = RestoreReport(cluster_id="c", time_ms=1_700_000_000_123, topics=1, partitions=2, notes=("fewer replicas",))
@@ -27,6 +27,7 @@ class Controller(backup_admin.BackupAdministration):
 
     def __init__(self):
         self.states, self.backups, self.restore_id, self.requests = [], (), "", []
+        self.plan = PLAN
 
     async def _read(self, request, kind, error_of=None, *, work_s=0):
         self.requests.append(request)
@@ -34,7 +35,7 @@ class Controller(backup_admin.BackupAdministration):
             return kind(backups=self.backups)
         if isinstance(request, api.RestoreBackup):
             self.restore_id = request.restore_id
-            return kind(prefix="p", plan=PLAN)
+            return kind(prefix="p", plan=self.plan)
         if isinstance(state := self.states.pop(0), BaseException):
             raise state
         return kind(restore=replace(state, restore_id=self.restore_id))
@@ -92,10 +93,30 @@ def test_a_command_that_cannot_follow_says_that_the_restore_goes_on(controller, 
     assert all(each in said for each in ("the restore goes on", "rk backup status --wait", "rk backup cancel"))
 
 
-def test_the_status_of_a_stuck_restore_is_no_failure(controller, capsys):
+@pytest.mark.parametrize(("options", "code"), [([], 0), (["--wait"], 1)])
+def test_only_the_wait_for_a_stuck_restore_fails(controller, capsys, options, code):
     controller.states = [replace(RUNNING, problem="x is damaged", is_stuck=True)] * 3
-    assert main(["backup", "status", "--wait"]) == 0
+    assert main(["backup", "status", *options]) == code
     assert "the restore cannot go on: x is damaged" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("note", [EMPTIED_NOTE, EXPIRING_NOTE])
+def test_a_restore_does_not_begin_if_retention_would_delete_its_records(controller, capsys, note):
+    controller.plan = replace(PLAN, notes=(f"{note}: t",))
+    assert main(["backup", "restore", "--dry-run"]) == 0
+    assert main(["backup", "restore"]) == 1
+    assert "--config retention.ms=-1" in capsys.readouterr().err
+    assert all(each.is_plan for each in controller.requests)
+    assert main(["backup", "restore", "--no-wait", "--accept-expiry", "--config", "retention.ms=5"]) == 0
+    assert (controller.requests[-1].is_plan, controller.requests[-1].configs) == (False, (("retention.ms", "5"),))
+
+
+@pytest.mark.parametrize(
+    ("at", "warns"), [("2024-05-31T13:30", True), ("2024-05-31T13:30+09:00", False), ("9m", False)]
+)
+def test_a_time_without_a_zone_is_pointed_out(controller, capsys, at, warns):
+    assert main(["backup", "restore", "--dry-run", "--at", at]) == 0
+    assert ("taken as UTC" in capsys.readouterr().err) == warns
 
 
 def test_a_long_list_is_thinned_and_its_times_select_their_points(controller, capsys):
@@ -132,6 +153,7 @@ def test_the_files_of_a_source_are_read_here(tmp_path, monkeypatch):
         (["--topic", ""], "", "--topic"),
         (["--from", ""], "", "--from"),
         (["--as", "b"], "", "--as needs --topic"),
+        (["--config", "retention.ms"], "", "is not KEY=VALUE"),
         (["--at", "noon"], "", "'noon' is not a time"),
         (["--from-config", "absent"], "", "absent: No such file"),
         (["--from-config", "file"], "url=s3://b", "has no object.store.* key"),

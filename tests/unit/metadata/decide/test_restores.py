@@ -87,6 +87,22 @@ def test_topics_keep_a_retention_that_they_had_from_the_settings():
     assert list(restores.add_missing(image, saved)) == []
 
 
+@pytest.mark.parametrize(
+    ("theirs", "ours", "wanted"),
+    [
+        ({"retention_ms": 1}, {"retention_ms": 2}, {}),
+        ({"retention_ms": 1}, {"retention_ms": -1}, {}),
+        ({"retention_ms": 2}, {"retention_ms": 1}, {"retention.ms": "2"}),
+        ({"retention_bytes": 1}, {"retention_bytes": -1}, {}),
+        ({"retention_bytes": -1}, {"retention_bytes": 1}, {"retention.bytes": "-1"}),
+    ],
+)
+def test_only_a_longer_retention_is_inherited(theirs, ours, wanted):
+    image, settings = new_cluster().image, replace(SETTINGS, log=LogSettings(**ours))
+    saved = restored_configs.with_defaults(image, replace(SETTINGS, log=LogSettings(**theirs)))
+    assert restored_configs.inherited(image, settings, saved, is_whole_cluster=False) == wanted
+
+
 def test_only_missing_rights_and_configs_are_added():
     def add(cluster, number, keys):
         cluster.apply(

@@ -1,0 +1,140 @@
+"""The notes of a restore's plan: what will be missing or different, and who gets access.
+
+Layer 3, on the controller. The functions read only metadata, and may pause. `image` is that of this cluster.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final
+
+from raftkafka.broker.backup.controller.point_choice import NAMES_MAX
+from raftkafka.broker.controller.context import ControllerContext
+from raftkafka.metadata.decide.mirror_replicas import broker_count, fewest_replicas
+from raftkafka.metadata.decide.restored_configs import cluster_configs
+from raftkafka.metadata.decide.restores import restorable
+from raftkafka.metadata.decide.tiered_configs import why_not_tiered
+from raftkafka.metadata.image import Image, Topic
+from raftkafka.model.api.backup import RestoreBackup
+from raftkafka.model.kafka_types import fitted
+from raftkafka.model.listing import some
+from raftkafka.model.rights import ANY_NAME, AclBinding, AclOperation, AclPermission, AclResourceType, PatternType
+from raftkafka.model.slices import sliced
+from raftkafka.storage.backup.points import Point
+
+ACCESS_NAMES_MAX: Final = 50
+"""The most users or ACLs that a note lists. The operator must be able to find one that was revoked."""
+
+
+def on_topics(context: ControllerContext, point: Point, topics: Sequence[Topic]) -> list[str]:
+    """How the restored topics will differ from the saved ones."""
+    image = context.store.image
+    brokers = broker_count(image)
+    incomplete = {key.topic_id for key, trail in sliced(point.trails.items()) if not trail.is_whole}
+
+    def cannot_be_tiered(topic: Topic) -> bool:
+        return why_not_tiered(image, context.live.file, topic.name, topic.configs) is not None
+
+    def names_of(applies: Callable[[Topic], bool]) -> list[str]:
+        return [topic.name for topic in sliced(topics) if applies(topic)]
+
+    return notes_of(
+        {
+            "topics that lack their newest records": names_of(lambda topic: topic.topic_id in incomplete),
+            f"topics that get only {brokers} of their replicas": names_of(lambda it: fewest_replicas(it) > brokers),
+            "topics that cannot be tiered here, and need room on the disks": names_of(cannot_be_tiered),
+            "mirrors that become ordinary topics": names_of(lambda topic: topic.is_mirrored),
+        }
+    )
+
+
+def on_request(image: Image, request: RestoreBackup) -> list[str]:
+    """What a new name and the operator's configs change."""
+    notes = notes_of({"configs that replace the saved ones": [f"{key}={value}" for key, value in request.configs]})
+    if request.new_name not in ("", request.topic) and image.acls:
+        notes += _on_readers(image, request.topic, request.new_name)
+    return notes
+
+
+def _on_readers(image: Image, old_name: str, new_name: str) -> list[str]:
+    """ACLs go by name, so a copy may be open to users who could not read the topic."""
+    matching = [acl for acl in sliced(image.acls) if _matches(acl, new_name)]
+    if not matching:
+        return [f"no ACL matches {new_name}: only super users may read it, or all with allow.everyone.if.no.acl.found"]
+    of_old_name = [acl for acl in sliced(image.acls) if _matches(acl, old_name)]
+    readers = _readers(matching, AclPermission.ALLOW)
+    if not readers:
+        return [f"no ACL allows reading {new_name}: only super users may read it"]
+    no_longer_denied = _readers(of_old_name, AclPermission.DENY) - _readers(matching, AclPermission.DENY)
+    return notes_of(
+        {
+            f"ACLs allow reading {new_name} to": sorted(readers),
+            f"ACLs deny reading {old_name}, but not {new_name}, to": sorted(no_longer_denied),
+        },
+        ACCESS_NAMES_MAX,
+    )
+
+
+def _matches(acl: AclBinding, topic: str) -> bool:
+    if acl.resource_type != AclResourceType.TOPIC:
+        return False
+    if acl.pattern_type == PatternType.PREFIXED:
+        return topic.startswith(acl.resource_name)
+    return acl.resource_name in (topic, ANY_NAME)
+
+
+def _readers(acls: Sequence[AclBinding], permission: AclPermission) -> set[str]:
+    reading = (AclOperation.READ, AclOperation.ALL)
+    return {acl.principal for acl in sliced(acls) if acl.permission_type == permission and acl.operation in reading}
+
+
+def on_cluster(image: Image, point: Point, newest: Image) -> list[str]:
+    """What a restore of everything leaves out, and which access it brings back. `newest` is the backup's last metadata."""
+    saved = point.image
+    restored = {each.name for each in sliced(restorable(saved))}
+    deleted = {each.name for each in sliced(point.departed.values())} - restored
+    later = {each.name for each in sliced(restorable(newest))} - restored
+    existing_users = {each.user for each in sliced(image.credentials) if each in saved.credentials}
+    ours = cluster_configs(image)
+    configs = [f"{name}={value}" for name, value in cluster_configs(saved).items() if name not in ours]
+    notes = notes_of(
+        {
+            "topics that were deleted before this point, and need --topic": sorted(deleted),
+            "topics that only later points have": sorted(later),
+            "links that are not restored": list(saved.links),
+            "users who exist here, and keep their passwords": sorted(existing_users),
+        }
+    )
+    return notes + notes_of(
+        {"cluster-wide configs that return": configs, **_returning_access(image, saved, newest)}, ACCESS_NAMES_MAX
+    )
+
+
+def _returning_access(image: Image, saved: Image, newest: Image) -> dict[str, list[str]]:
+    """What was revoked after the restore point has its own notes, so that a long list does not hide it."""
+    keys = [key for key in sliced(saved.credentials) if key not in image.credentials]
+    revoked_users = {key.user for key in sliced(keys) if newest.credentials.get(key) != saved.credentials[key]}
+    other_users = {key.user for key in sliced(keys)} - revoked_users
+    acls = [acl for acl in sliced(saved.acls) if acl not in image.acls]
+    revoked_acls = [_acl_text(acl) for acl in sliced(acls) if acl not in newest.acls]
+    other_acls = [_acl_text(acl) for acl in sliced(acls) if acl in newest.acls]
+    return {
+        "users who were deleted or changed after this point, and return with their old passwords": sorted(
+            revoked_users
+        ),
+        "users who return with their saved passwords": sorted(other_users),
+        "ACLs that were deleted after this point, and return": revoked_acls,
+        "ACLs that return": other_acls,
+    }
+
+
+def _acl_text(acl: AclBinding) -> str:
+    resource = f"{AclResourceType(acl.resource_type).name.lower()} {acl.resource_name}"
+    if acl.pattern_type == PatternType.PREFIXED:
+        resource += "*"
+    return f"{AclPermission(acl.permission_type).name} {acl.principal} {AclOperation(acl.operation).name} on {resource}"
+
+
+def notes_of(names_by_text: Mapping[str, Sequence[str]], most: int = NAMES_MAX) -> list[str]:
+    """One note for each text that applies to any name."""
+    return [fitted(f"{text}: {some(names, most)}") for text, names in names_by_text.items() if names]
