@@ -140,10 +140,12 @@ async def test_lost_offsets_need_consent_and_are_named(tmp_path):
     for each in holding(tmp_path, b"forgotten"):
         each.write_bytes(each.read_bytes().replace(b"forgotten", b"forgottex"))
 
-    async with Cluster() as new, Admin(new.bootstrap) as admin:
-        restore_id = await admin.restore_backup(source_in(tmp_path))
+    async with Cluster(properties=with_backup(tmp_path)) as new, Admin(new.bootstrap) as admin:
+        restore_id = await admin.restore_backup(topic="t")
         assert "--partial" in (await until_stuck(admin)).problem
+        await until_saved(admin)
         await admin.cancel_restore(restore_id)
-        report = await restore(admin, source_in(tmp_path), allows_partial=True)
+        await until_saved(admin)  # The new cluster's backup now lists the topic as deleted, and never had it.
+        report = await restore(admin, topic="t", allows_partial=True)
         assert (report.is_complete, "is damaged" in report.notes[-1]) == (False, True)
         assert await contents(new, "t") == numbered(0, 3)

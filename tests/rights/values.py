@@ -96,7 +96,7 @@ BY_ACTION = {
     "POST /upkeep": [{"action": each, "brokers": (NO_SUCH_NODE,)} for each in ("drain", "remove")],
     "POST /upkeep/plan": [{"action": "balance", "brokers": ()}, {"action": "drain"}, {"action": "remove"}],
     # A source is never generated, because the nodes would read it.
-    **_each("ListBackups VerifyBackup RestoreBackup", {"source": BackupSource(), "restore_id": "hers"}),
+    **_each("ListBackups VerifyBackup RestoreBackup", {"source": BackupSource(), "restore_id": "hers", "configs": ()}),
     "PromoteLink": {"topics": (), "quiet_ms": 0, "wait_ms": 100},
     "UnregisterBroker": {"broker_id": NO_SUCH_NODE},
     "AlterClientQuotas": {"key": "producer_byte_rate", "value": 1e9},

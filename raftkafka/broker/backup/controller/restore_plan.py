@@ -47,6 +47,8 @@ async def plan_restore(
     """Raises StoreError, or ApiError with one line for the operator."""
     backups = await point_choice.find_backups(reader, request.source.cluster)
     point_choice.refuse_future(backups, request.at_ms, now_ms=now_ms)
+    if request.topic and len(backups) > 1:
+        backups = [each for each in backups if not await _is_own_without_topic(context, reader, each, request)]
     backup = await in_slices(_choose_backup, backups, context.store.image, request)
     point, notes = await _find_point(context, reader, backup, request)
     if not request.allows_partial:
@@ -62,6 +64,23 @@ async def plan_restore(
         raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, text)
     report = await in_slices(_report, context, backup, point, request, notes)
     return RestorePlan(prefix=backup.prefix, point=point, report=report)
+
+
+async def _is_own_without_topic(
+    context: ControllerContext, reader: BackupReader, backup: Catalog, request: RestoreBackup
+) -> bool:
+    """Whether this is the cluster's own backup, and lists the topic as deleted only because its restore was cancelled."""
+    if backup.prefix != context.store.image.claim.prefix:
+        return False
+    if all(each.name != request.topic for each in backup.newest_readable.departed.values()):
+        return False
+    try:
+        await _find_point(context, reader, backup, replace(request, at_ms=-1, allows_partial=True))
+    except ApiError:
+        return True
+    except BadObjectError:
+        return False  # The damaged restore point may have the topic.
+    return False
 
 
 async def _find_point(

@@ -85,15 +85,16 @@ class LogFill:
         """Append a downloaded piece, or raise the failure of its download. May pause."""
         if isinstance(content, StoreError):
             raise content
-        # A tiered log waits too: it frees space only as fast as it uploads.
-        if not self.partition.space.takes_copy(piece.size):
-            raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, "its leader's disk is nearly full, or has replicas to repair")
 
         # The leader epoch of each batch is overwritten, which needs a writable copy.
         records = self._wanted_batches(piece, memoryview(bytearray(content)))
         # A segment's index spans a limited range of offsets, so batches that are far apart are appended one by one.
         is_wide = piece.end - self.partition.log.log_end_offset > SPAN_MAX
         for run in sliced(copying.pieces(records, self._leader_epoch)):
+            # A tiered log waits too: it frees space only as fast as it uploads. On a small disk, a piece may never fit whole.
+            if not self.partition.space.takes_copy(len(run)):
+                text = "its leader's disk is nearly full, or has replicas to repair"
+                raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, text)
             if is_wide:
                 for position, header in sliced(iter_headers(run)):
                     self._append_run(run[position : position + header.batch_size])
