@@ -178,3 +178,25 @@ async def test_an_original_takes_its_objects_back_from_a_copy(new_cluster, tmp_p
     await restart(cluster, takeover=f"keep:{token}")
     await write(cluster, range(40, 45), uploaded=45)
     assert await numbers_in(cluster) == list(range(45))
+
+
+async def test_a_refused_takeover_goes_on_once_the_lost_records_are_given_up(new_cluster, tmp_path):
+    cluster = new_cluster(1, {**with_store(store := tmp_path / "store"), "object.store.takeover": "keep:none"})
+    cluster.start()
+    await cluster.ready()
+    async with Admin(cluster.bootstrap) as admin:
+        await admin.create_topic("t", configs=TIERED)
+    await write(cluster, range(20), uploaded=20)
+    await cluster.stop()
+    shutil.rmtree(next(store.glob("*/owner")).parent)
+    await restart(cluster, takeover="keep:none")
+
+    async def is_refused():
+        return "t-0 (on disk from offset 20)" in cluster.node_log(1)
+
+    await eventually(is_refused, "the log names the partition")
+    async with Admin(cluster.bootstrap) as admin:
+        await admin.delete_records({T0: 20})
+    await write(cluster, range(20, 30), uploaded=30)
+    async with Admin(cluster.bootstrap) as admin:
+        assert await offset_of(admin, T0, LATEST_TIERED) == 29
