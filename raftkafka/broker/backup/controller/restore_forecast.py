@@ -121,7 +121,7 @@ async def _first_timestamp(reader: BackupReader, plan: RestorePlan, key: TopicId
 
 async def room_notes(context: ControllerContext, point: Point, targets: Sequence[Target]) -> list[str]:
     """The notes on disks that may be too small. Raises ApiError if no placement of the replicas can fit."""
-    await context.disks.read()
+    await context.disks.glance()
     image = context.store.image
     reported = context.disks.rooms()
     brokers = [node_id for node_id in image.brokers if image.takes_replicas(node_id)]
