@@ -142,11 +142,14 @@ def choose_point(ids: Sequence[PointId], at_ms: int, *, allows_partial: bool = F
     usable = usable_points(ids, allows_partial=allows_partial)
     if not usable:
         raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, "the backup has no complete point; --partial accepts another one")
-    early_enough = [each for each in usable if at_ms < 0 or each.time_ms <= at_ms]
+    if at_ms < 0:
+        return usable[-1]
+    early_enough = [each for each in usable if each.time_ms <= at_ms]
     if not early_enough:
         text = f"the backup has no point that early; its first one is at {time_of(usable[0])}"
         raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, text)
-    return early_enough[-1]
+    # A clock that was behind has given a later restore point an early time. That one has records from after `at_ms`.
+    return max(early_enough, key=lambda each: (each.time_ms, each.number))
 
 
 def time_of(point_id: PointId) -> str:
