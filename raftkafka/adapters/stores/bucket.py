@@ -7,6 +7,7 @@ of another, because they quote signed URLs and the service's responses, which qu
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -235,5 +236,5 @@ async def _repeating(call: Callable[[], Awaitable[object]]) -> object:
         except ConnectionClosedError:
             continue
         except ThrottledError:
-            await asyncio.sleep(THROTTLED_PAUSE_S)
+            await sleep(THROTTLED_PAUSE_S)
     return await call()
