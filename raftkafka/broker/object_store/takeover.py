@@ -78,11 +78,13 @@ async def take_over(objects: Objects, owner: Owner, image: Image, order: str, lo
     changes = await _plan(objects, image, adopts=adopts)
     await _require_local_records(objects, [each for each in changes if each.drops_records], local_starts)
 
+    # `keep` empties no head. A follower with a shorter log could lead next, and its start would then delete the rest.
     if adopts:
         await owner.commit(SkipProducerIds(below=ProducerId(image.next_producer_id + SKIPPED_IDS)))
-    for change in changes:
-        await owner.commit(AdoptHead(topic_id=change.key.topic_id, partition=change.key.partition, head=change.head))
-        runner.progressed()
+        for change in changes:
+            key = change.key
+            await owner.commit(AdoptHead(topic_id=key.topic_id, partition=key.partition, head=change.head))
+            runner.progressed()
     # The stored token now counts as this cluster's previous one, so the next renewal replaces it.
     claim = Claim(prefix=image.claim.prefix, token=owner.new_token(), previous=stored_token)
     await owner.set_claim(claim, replaces=image.claim.token)

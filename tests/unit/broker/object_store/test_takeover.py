@@ -87,6 +87,14 @@ async def test_keep_changes_no_head_whose_manifest_is_there(history):
     assert (cluster.head, cluster.claim.token) == (heads[0], "new")
 
 
+async def test_keep_empties_no_head_because_only_the_leader_is_known_to_have_the_records(history):
+    tier, heads = history
+    tier.store.objects.clear()
+    cluster = Restored(tier, heads[2], "theirs", local_start=0)
+    await cluster.adopt("keep")
+    assert (cluster.head, cluster.claim.token) == (heads[2], "new")
+
+
 async def test_nothing_is_adopted_from_a_store_that_the_cluster_has_never_used(history):
     tier, heads = history
     tier.store.objects.clear()
