@@ -18,6 +18,7 @@ from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import StoreError
 from raftkafka.storage.backup import names
 from raftkafka.storage.backup.points import Point
+from raftkafka.storage.tier.names import OWNER
 
 SUBJECT: Final = "the check of its objects"
 CHECKS: Final = 4
@@ -50,6 +51,9 @@ class ObjectCheck:
         try:
             prefix = self._objects.prefix()
             unlisted = await self._unlisted(prefix, point)
+            # A file system that is not mounted lists nothing either, and the claim's problem says so.
+            if unlisted and await self._objects.store.get_versioned(f"{prefix}/{OWNER}") is None:
+                return
         except (ApiError, StoreError):
             return  # The rounds report a store that fails, and notice sooner when it works again.
 

@@ -1,6 +1,6 @@
 """The check in the background finds the objects that the newest point needs and the store has lost."""
 
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -37,6 +37,16 @@ async def test_only_objects_that_were_needed_throughout_the_listing_are_missing(
         for name in listed:
             yield [name]
 
-    objects = Mock(prefix=lambda: "p", store=Mock(list=pages))
+    objects = Mock(prefix=lambda: "p", store=Mock(list=pages, get_versioned=AsyncMock()))
     await ObjectCheck(objects, chain, replace, delay_ms=0).check()
     assert [each.args for each in replace.call_args_list] == ([("p", missing)] if missing else [])
+
+
+async def test_a_store_that_is_not_mounted_has_lost_nothing():
+    async def pages(directory):
+        yield []
+
+    objects = Mock(prefix=lambda: "p", store=Mock(list=pages, get_versioned=AsyncMock(return_value=None)))
+    replace = Mock()
+    await ObjectCheck(objects, Mock(newest=point_with(1, 2)), replace, delay_ms=0).check()
+    replace.assert_not_called()
