@@ -98,7 +98,10 @@ async def _with_forecast(
     """The plan's report, with the notes on retention and disks. Raises ApiError."""
     # The metadata does not keep the request's configs, so they reach only the topics of the first decision.
     if request.configs and plan.report.topics > TOPICS_AT_ONCE:
-        text = f"--config applies to at most {TOPICS_AT_ONCE} topics; restore the topics that need it with --topic"
+        text = (
+            f"--config applies to at most {TOPICS_AT_ONCE} topics; raise this cluster's log.retention.ms instead, which "
+            "covers the topics without a retention of their own, or restore each topic with --topic"
+        )
         raise ApiError(ErrorCode.INVALID_REQUEST, text)
     targets = await in_slices(_targets, context, plan.point.image, request)
     notes = await in_slices(restore_forecast.emptied_notes, plan.point, targets, now_ms=now_ms)
