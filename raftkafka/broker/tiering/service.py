@@ -100,6 +100,7 @@ class Tiering:
             self._removal.ask(partition, start)
 
     def _remove(self, partition: Partition) -> None:
+        partition.log.cleanup.ask_removal = lambda start: None  # Ends the reference cycle with the partition.
         on_disk = self.partitions.get(partition.space, {})
         on_disk.pop(partition, None)
         if not on_disk:
