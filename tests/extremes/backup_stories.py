@@ -74,7 +74,7 @@ async def backups(site):
     assert await offset_of(site, place, LATEST) == 1, "the record is not restored"
 
 
-@story("CutLogs SaveLogs", rounds=12, has_backup=True)
+@story("CutLogs SaveLogs SaveBackup", rounds=12, has_backup=True)
 async def saves(site):
     """Whatever a node was asked for, the next points are complete and sound."""
     name, place = await _saved_topic(site)
@@ -82,6 +82,7 @@ async def saves(site):
         await site.vary("CutLogs", **SENDER, cut_id=7, step=step, hold_ms=100)
     job = place | {"offset": 0, "end": 1, "epoch": -1, "last_epoch": 0, "age_ms": 0, "is_first": True}
     await site.vary("SaveLogs", **SENDER, generation=1, jobs=job)
+    await site.vary("SaveBackup", controller_epoch=site.image.controller_epoch, first_round=1)
     await site.ask("Produce", **batch(place))
     await until_saved(site)
     found = await site.ask("VerifyBackup", verify_id=name, at_ms=site.image.backup.saved.complete_ms)

@@ -23,6 +23,7 @@ CLUSTER_ONLY = {
     "PromoteLink": "ALTER",
     "DescribeLinks": "DESCRIBE",
     "DescribeBackup": "DESCRIBE",
+    "SaveBackup": "ALTER",
     "ListBackups": "ALTER",
     "VerifyBackup": "ALTER",
     "RestoreBackup": "ALTER",

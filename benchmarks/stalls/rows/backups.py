@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
@@ -26,7 +27,14 @@ from raftkafka.broker.backup.controller.group_offsets import PARTS_MAX
 from raftkafka.broker.backup.controller.leader_requests import JOBS_MAX
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.api import backup_steps as steps
-from raftkafka.model.api.backup import CancelRestore, DescribeBackup, ListBackups, RestoreBackup, VerifyBackup
+from raftkafka.model.api.backup import (
+    CancelRestore,
+    DescribeBackup,
+    ListBackups,
+    RestoreBackup,
+    SaveBackup,
+    VerifyBackup,
+)
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.backup import RestoreState
@@ -34,6 +42,7 @@ from raftkafka.storage.backup.names import DATA
 
 _GENERATION: Final = 10**9
 """No point refers to the objects that a row has a leader upload."""
+_POLL_S: Final = 0.02
 
 
 def _in_parts(items: Sequence[Any], size: int) -> list[tuple[Any, ...]]:
@@ -52,6 +61,18 @@ async def _round(scene: Scene) -> None:
     await write_all(scene)
     async with scene.measured():
         await _point(scene)
+
+
+async def _save_now(scene: Scene, protocol: str) -> None:
+    await _point(scene)
+    await write_all(scene)
+    [link] = await scene.links(protocol, 1)
+    async with scene.measured():
+        found = await link.ask(SaveBackup())
+        again = SaveBackup(controller_epoch=found["controller_epoch"], first_round=found["first_round"])
+        while (found := await link.ask(again))["time_ms"] < 0:
+            demand(not found["error_code"], f"no point is saved: {found}")
+            await asyncio.sleep(_POLL_S)
 
 
 async def _take_over(scene: Scene) -> None:
@@ -209,6 +230,7 @@ ROWS: list[Row] = [
     job("rounds of the backup, new controller", _take_over, TaskKind.BACKUP_ROUNDS, **_SAVED),
     job(TaskKind.BACKUP_MERGES, _merge, **_SAVED),
     job("sweep of the backup", _sweep, TaskKind.TIER_SWEEP, **_SAVED),
+    *in_protocols(SaveBackup, _save_now, **_SAVED),
     *in_protocols(steps.CutLogs, _cut, **_SAVED),
     *ask(steps.SaveLogs, _save_logs, as_node=1, items=nothing, check=_all_are_saved, **_SAVED),
     *ask(

@@ -41,6 +41,7 @@ from raftkafka.model.api.backup import (
     DescribeBackup,
     ListBackups,
     RestoreBackup,
+    SaveBackup,
     VerifyBackup,
 )
 from raftkafka.model.api.backup_steps import BackupStep
@@ -304,7 +305,7 @@ CONTROLLER_RULES: Final[Mapping[type[Request], Rule]] = {
     **dict.fromkeys((CheckLink, CreateLink, AlterLink, DeleteLink, PromoteLink), on_cluster(_O.ALTER)),
     DescribeLinks: on_cluster(_O.DESCRIBE),
     # A restore brings users and ACLs, and all of these make the nodes read a store of the caller's choice.
-    **dict.fromkeys((ListBackups, VerifyBackup, RestoreBackup, CancelRestore), on_cluster(_O.ALTER)),
+    **dict.fromkeys((SaveBackup, ListBackups, VerifyBackup, RestoreBackup, CancelRestore), on_cluster(_O.ALTER)),
     DescribeBackup: on_cluster(_O.DESCRIBE),
     CreateAcls: on_cluster(_O.ALTER),
     DeleteAcls: on_cluster(_O.ALTER),

@@ -2,7 +2,7 @@
 
 | step | `controller/` | `leader/` |
 |---|---|---|
-| repeat the next three steps | `backup_rounds` | |
+| repeat the next three steps | `backup_rounds`, `round_requests` | |
 | note where all logs end | `consistent_cut` | `consistent_cut`, `compaction_brake` |
 | upload the new batches | `upload`, `extent_merge` | `upload` |
 | write a restore point | `point_chain` | |

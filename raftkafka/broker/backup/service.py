@@ -104,9 +104,15 @@ class BackupService:
 
     async def save_now(self) -> None:
         """Return once a round that begins after this call has written a complete restore point. Raises ApiError."""
-        if self._rounds is None:
+        await self._saving_rounds().requests.wait_for_round()
+
+    def _saving_rounds(self) -> Rounds:
+        """Raises ApiError unless this node's rounds write restore points."""
+        if not self._is_controller:
             raise ApiError(ErrorCode.NOT_CONTROLLER, "this node does not run the backup")
-        await self._rounds.requests.wait_for_round()
+        if self._rounds is None or not self._context.live.file.object_store.backup_enable:
+            raise ApiError(ErrorCode.INVALID_CONFIG, "the backup is off: the controller has backup.enable=false")
+        return self._rounds
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         if changes.backup:
@@ -162,6 +168,8 @@ class BackupService:
         match request:
             case api.DescribeBackup():
                 return await in_slices(self._describe)
+            case api.SaveBackup():
+                return self._save(request)
             case api.ListBackups():
                 async with self._sources.opened(request.source) as reader:
                     return await list_backups(reader, request.source.cluster)
@@ -172,6 +180,23 @@ class BackupService:
             case api.CancelRestore():
                 await context.commit(lambda image: restores.cancel(image, request.restore_id))
                 return api.CancelRestoreResponse()
+
+    def _save(self, request: api.SaveBackup) -> api.SaveBackupResponse:
+        rounds = self._saving_rounds()
+        epoch = self._context.store.image.controller_epoch
+        first_round = rounds.requests.next_round
+        if request.controller_epoch == epoch and 0 < request.first_round < first_round:
+            first_round = request.first_round  # This controller has answered the caller before.
+        outcome = rounds.requests.poll(first_round)
+        if outcome.is_lasting:
+            raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, f"no complete restore point was saved: {outcome.problem}")
+
+        problem = None
+        if outcome.time_ms < 0:
+            problem = outcome.problem or rounds.why_behind()
+        return api.SaveBackupResponse(
+            controller_epoch=epoch, first_round=first_round, time_ms=outcome.time_ms, problem=problem
+        )
 
     def _describe(self) -> api.DescribeBackupResponse:
         """May pause."""

@@ -18,6 +18,7 @@ import click
 from raftkafka.cli.admin import ask
 from raftkafka.cli.backup import report
 from raftkafka.cli.backup.following import HINT, follow
+from raftkafka.cli.backup.now import now
 from raftkafka.cli.backup.source import not_empty, source_of, source_options
 from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.consume.times import Time
@@ -93,6 +94,9 @@ def backup() -> None:
     Nodes with backup.enable=true save points to their object store. The nodes also read a backup, so this machine needs
     no access to it.
     """
+
+
+backup.add_command(now)
 
 
 @backup.command()

@@ -58,6 +58,11 @@ def status(backup: api.DescribeBackupResponse) -> Iterator[str]:
         yield from _last_restore(backup.restore)
 
 
+def saved(point: api.ListedPoint) -> str:
+    """The line of `rk backup now`."""
+    return f"saved the complete point {_time(point.time_ms)}"
+
+
 def _last_restore(last: api.DescribedRestore) -> Iterator[str]:
     is_done = last.state is RestoreState.DONE
     yield from restore(_VERBS[last.state], last.topic, last.new_name, last.report, has_groups=is_done)

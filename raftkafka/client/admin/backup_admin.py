@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -26,10 +27,33 @@ class BackupAdministration(ControllerCalls):
     Alter. `model.api.backup` describes the arguments and the errors.
     """
 
+    _timeout_s: float
+
     async def describe_backup(self) -> api.DescribeBackupResponse:
         """The age of the newest point, and the state of the last restore."""
         request, kind = api.DescribeBackup(), api.DescribeBackupResponse
         return await self._ask_controller(request, kind, ability=_ABILITY, right="Describe")
+
+    async def save_backup(self) -> api.ListedPoint:
+        """Have a complete point saved, and return it. It has all that was acknowledged with `acks=all` before this call.
+
+        Raises:
+            ApiError: INVALID_CONFIG if the backup is off. KAFKA_STORAGE_ERROR if the store fails, another cluster owns it,
+                or the points have been partial for a while. REQUEST_TIMED_OUT after `default_api_timeout_ms`.
+        """
+        now = asyncio.get_running_loop().time
+        deadline = now() + self._timeout_s
+        request, kind = api.SaveBackup(), api.SaveBackupResponse
+        while True:
+            found = await self._ask_controller(request, kind, ability="save a restore point on request", right="Alter")
+            if found.time_ms >= 0:
+                return api.ListedPoint(time_ms=found.time_ms, is_complete=True)
+            if now() >= deadline:
+                cause = found.problem or "the controller still waits for the store or for a node"
+                text = f"No complete restore point was saved within {self._timeout_s:g} s: {cause}"
+                raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text)
+            request = api.SaveBackup(controller_epoch=found.controller_epoch, first_round=found.first_round)
+            await sleep(_POLL_S)
 
     async def list_backups(self, source: api.BackupSource = _OWN) -> tuple[api.ListedBackup, ...]:
         request, kind = api.ListBackups(source=source), api.ListBackupsResponse

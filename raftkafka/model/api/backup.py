@@ -83,6 +83,35 @@ class DescribeBackupResponse(Response):
 
 
 @frozen
+class SaveBackup(Request):
+    """Asks for a complete restore point that has all that was acknowledged before. The response does not wait for it.
+
+    The client repeats the request with the `controller_epoch` and the `first_round` of the last response, until that has a
+    time. A new controller begins again.
+    """
+
+    api_key: ClassVar[int] = 10_037
+
+    controller_epoch: Size = -1
+    first_round: Size = -1
+
+
+@frozen
+class SaveBackupResponse(Response):
+    """`time_ms` is that of the restore point, or -1 while there is none. `problem` then says why, if that is known.
+
+    INVALID_CONFIG: the backup is off. KAFKA_STORAGE_ERROR: a round has failed for a cause that no election explains.
+    """
+
+    error_code: ErrorCode = ErrorCode.NONE
+    error_message: str | None = None
+    controller_epoch: Size = -1
+    first_round: Size = -1
+    time_ms: Size = -1
+    problem: str | None = None
+
+
+@frozen
 class ListBackups(Request):
     """Lists the restore points of each cluster that has a backup at the source."""
 
@@ -220,4 +249,4 @@ class CancelRestoreResponse(Response):
     error_message: str | None = None
 
 
-BackupRequest = DescribeBackup | ListBackups | VerifyBackup | RestoreBackup | CancelRestore
+BackupRequest = DescribeBackup | SaveBackup | ListBackups | VerifyBackup | RestoreBackup | CancelRestore

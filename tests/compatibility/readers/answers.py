@@ -116,6 +116,7 @@ backup restore --topic saved --as copy --json
 backup restore --topic missing --json
 backup status --json
 backup cancel --json
+backup now --json
 """
 _WHEN_IT_HAS_STOPPED: Final = """
 lint SERVER --json

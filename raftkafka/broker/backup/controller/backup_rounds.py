@@ -22,8 +22,8 @@ from raftkafka.broker.backup.controller.extent_merge import Merged, MergeFailure
 from raftkafka.broker.backup.controller.live_objects import LiveObjects
 from raftkafka.broker.backup.controller.object_check import SUBJECT, ObjectCheck
 from raftkafka.broker.backup.controller.point_chain import PointChain
-from raftkafka.broker.backup.controller.round_requests import RoundRequests
-from raftkafka.broker.backup.controller.trail_edits import before_damage, dated
+from raftkafka.broker.backup.controller.round_requests import Outcome, RoundRequests
+from raftkafka.broker.backup.controller.trail_edits import before_damage, dated, unsaved_note, with_merged
 from raftkafka.broker.backup.controller.upload import Uploads
 from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.controller.context import ControllerContext
@@ -41,7 +41,7 @@ from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import StoreError
 from raftkafka.ports.peer import MERGES, SAVES
 from raftkafka.storage.backup import names
-from raftkafka.storage.backup.points import NO_TRAIL, Trails
+from raftkafka.storage.backup.points import Trails
 
 PROBLEM: Final = ProblemKey(TaskKind.BACKUP_ROUNDS)
 HOLDS_S: Final = (0.25, 0.5, 1.0, 2.0)
@@ -63,6 +63,7 @@ class Rounds:
         self._context = context
         self._services = services
         self._objects = object_store.objects
+        self._owner = object_store.owner
         self._reader = reader
         self._clock = services.clock
         self._settings = context.live.file.object_store
@@ -146,8 +147,11 @@ class Rounds:
         self._round_began = self._now()
         self._period_s = self._settings.backup_interval_ms / 1000
         retries_soon = True
-        self.requests.begin_round()
+        number_before = self._context.store.image.backup.saved.number
+        is_ordered = self.requests.begin_round()
         try:
+            if is_ordered:
+                await self._owner.renew()  # The last renewal may not have met a new owner yet (O10).
             problem = await self._attempt()
         except StoreError as error:
             problem = runner.cause_of(error)
@@ -161,9 +165,18 @@ class Rounds:
             self._report(problem)
         finally:
             self._uploading = 0
-        self.requests.end_round(problem)
+        self.requests.end_round(await self._outcome(problem, number_before))
         if retries_soon:
             self._period_s = min(self._period_s, RETRY_S)
+
+    async def _outcome(self, problem: str | None, number_before: int) -> Outcome:
+        saved = self._context.store.image.backup.saved
+        if problem is None:
+            return Outcome(time_ms=saved.time_ms)
+        if saved.number > number_before:
+            problem += await in_slices(unsaved_note, self._trails, self._cut_image)
+        noted = self._problems.get(PROBLEM)
+        return Outcome(problem=fitted(problem), is_lasting=noted is not None and self._now() >= noted.counts_from)
 
     def _pause_s(self) -> float:
         """The rest of the period. Even a round that took longer is followed by a tenth of it."""
@@ -210,7 +223,7 @@ class Rounds:
         self._cut_image = cut.image
 
         uploads = Uploads(self._context, self._clock, generation=self._chain.next_number, purpose=SAVES)
-        await in_slices(self._plan_uploads, cut, uploads)
+        await in_slices(uploads.add_cut, cut, self._trails)
         try:
             await self._upload(cut, uploads)
         finally:
@@ -232,18 +245,6 @@ class Rounds:
                 return cut
             await runner.pause(hold_s)
         return await take_cut(self._context, self._services, HOLDS_S[-1])
-
-    def _plan_uploads(self, cut: Cut, uploads: Uploads) -> None:
-        """Give each partition's trail the range that its log had in the cut. May pause."""
-        for key, log in sliced(cut.logs.items()):
-            trail = self._trails.get(key, NO_TRAIL)
-            state = cut.image.partition(key)
-            if log is None or state is None:
-                uploads.trails[key] = trail._replace(is_whole=False)  # It keeps what earlier rounds have saved.
-                continue
-            # Retention may have raised the start of a remote log after its leader reported.
-            start = min(max(log.start, state.head.start), log.end)
-            uploads.add(key, trail._replace(start=start, end=log.end, head=state.head), last_epoch=log.last_epoch)
 
     async def _upload(self, cut: Cut, uploads: Uploads) -> None:
         written_at = self._now()
@@ -272,7 +273,7 @@ class Rounds:
 
     def _revise_trails(self) -> None:
         """Take over the extents of a finished merge, and drop those in damaged objects. May pause."""
-        trails = dict(self._trails)
+        trails = self._trails
         damaged = {names.parse_object(name) for name in self._damaged}
         self._damaged = set()
 
@@ -280,11 +281,7 @@ class Rounds:
         if merged is not None:
             self._merge_generation = None
             self._merged = None
-            for key, replacement in sliced(merged.items()):
-                if key in trails:
-                    # Nothing changes if the trail has lost some of the old extents meanwhile.
-                    rows = trails[key].rows.replace(replacement.old_rows, replacement.new_rows)
-                    trails[key] = trails[key]._replace(rows=rows)
+            trails = with_merged(trails, merged)
 
         if damaged:
             trails = {key: before_damage(trail, damaged) for key, trail in sliced(trails.items())}

@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
+from raftkafka.broker.backup.controller.consistent_cut import Cut
 from raftkafka.broker.backup.controller.leader_requests import ask, by_leader, partition_name
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs import runner
@@ -22,6 +23,7 @@ from raftkafka.model.fields import INT64_MAX
 from raftkafka.model.ids import NO_EPOCH, LeaderEpoch, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
+from raftkafka.storage.backup.points import NO_TRAIL, Trails
 from raftkafka.storage.backup.trail import Trail
 
 ATTEMPTS: Final = 3
@@ -64,6 +66,18 @@ class Uploads:
         if is_fragment:
             self._fragments.add(key)
         self._update(key, trail)
+
+    def add_cut(self, cut: Cut, earlier: Trails) -> None:
+        """Give each partition's trail the range that its log had in the cut. May pause."""
+        for key, log in sliced(cut.logs.items()):
+            trail = earlier.get(key, NO_TRAIL)
+            state = cut.image.partition(key)
+            if log is None or state is None:
+                self.trails[key] = trail._replace(is_whole=False)  # It keeps what earlier rounds have saved.
+                continue
+            # Retention may have raised the start of a remote log after its leader reported.
+            start = min(max(log.start, state.head.start), log.end)
+            self.add(key, trail._replace(start=start, end=log.end, head=state.head), last_epoch=log.last_epoch)
 
     async def step(self) -> None:
         """Send one request to each leader of a pending partition, and take the results."""

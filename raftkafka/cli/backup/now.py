@@ -1,0 +1,22 @@
+"""`rk backup now`: has the cluster save a restore point ahead of its time. Layer 5."""
+
+from __future__ import annotations
+
+import click
+
+from raftkafka.cli.admin import ask
+from raftkafka.cli.backup import report
+from raftkafka.cli.options import cluster_options
+from raftkafka.cli.output import show
+
+
+@click.command()
+@cluster_options
+def now(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
+    """Save a complete point, and return when it is in the store.
+
+    The point has all that was acknowledged with acks=all before the command began. Exits with 1 and the cause if there is
+    no such point within --timeout-ms.
+    """
+    point = ask(bootstrap_server, timeout_ms, lambda admin: admin.save_backup())
+    show(report.document(point) if json else [report.saved(point)])
