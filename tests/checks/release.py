@@ -24,6 +24,7 @@ SEEDS = {
     "journal": "--seeds 2000",
     "tiers": "--seeds 200",
     "backup": "--seeds 200",
+    "careless": "--seeds 200",
     "everything": "--seeds 50",
 }
 _FRESH = "--first $RAFTKAFKA_SEED"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from tests.simulation import mutations as cluster
 from tests.simulation import zookeeper_mutations as zookeeper
 from tests.simulation.backup import mutations as backup
+from tests.simulation.careless import mutations as careless
 from tests.simulation.consumer_groups import mutations as groups
 from tests.simulation.containment import mutations as containment
 from tests.simulation.everything import mutations as everything
@@ -32,6 +33,7 @@ HUNTS = {
     "journal": journal.HUNTS,
     "tiers": tiers.HUNTS,
     "backup": backup.HUNTS,
+    "careless": careless.HUNTS,
     "everything": everything.HUNTS,
 }
 SCENARIOS = {name: each.scenario for name, each in HUNTS.items()}

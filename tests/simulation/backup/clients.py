@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple
 
 from raftkafka.client import ShareConsumer
 from raftkafka.model.api import committed_offsets as api
+from raftkafka.model.api import offsets
 from raftkafka.model.api.backup_steps import CutStep
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition
 from raftkafka.model.api.groups import KEY_TYPE_GROUP
@@ -25,7 +26,7 @@ from raftkafka.model.errors import ErrorCode, RaftKafkaError
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.record.build import encode_records
 from raftkafka.record.iterate import Record
-from tests.simulation.backup.copies import records_of
+from tests.simulation.backup.copies import Copy, records_of
 from tests.simulation.tiers.lines import batches_in
 from tests.simulation.transactions.client import AbortableError, Client, FencedError, GaveUpError, Kind, Links
 from tests.simulation.transactions.history import Outcome, TxnHistory
@@ -154,6 +155,22 @@ class Clients:
         return await self.ask(
             links, topic, index, lambda it: Fetch(partitions=(FetchPartition(**it, fetch_offset=offset),), **options)
         )
+
+    async def read_log(self, links: Links, topic: str, index: int = 0) -> Copy:
+        def earliest(place: dict[str, Any]) -> offsets.ListOffsets:
+            return offsets.ListOffsets(partitions=(offsets.ListOffsetsPartition(**place, timestamp=offsets.EARLIEST),))
+
+        while True:
+            if (row := await self.ask(links, topic, index, earliest)) is None:
+                continue
+            start = end = row.offset
+            batches = []
+            while (row := await self.fetch(links, topic, index, end, max_wait_ms=0)) is not None:
+                batches += batches_in(row.records)
+                end = batches[-1].end if batches else end
+                if end >= row.high_watermark == row.last_stable_offset:
+                    return Copy(start, end, batches)
+                await asyncio.sleep(0.05 * (not row.records))
 
     async def _poll(self, links: Links, stage: Stage, position: int) -> tuple[list[Record], int, bool]:
         """The committed records, the next position, and whether that is the end of the log."""

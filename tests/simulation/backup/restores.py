@@ -8,7 +8,6 @@ from random import Random
 from typing import Any
 
 from raftkafka.client import TopicPartition
-from raftkafka.model.api import offsets
 from raftkafka.model.api.backup import BackupSource, CancelRestore, RestoreBackup
 from raftkafka.model.errors import ErrorCode, RaftKafkaError
 from raftkafka.model.topics import OFFSETS_TOPIC
@@ -17,7 +16,6 @@ from tests.simulation.backup.clients import COMPACTED, STAGES, WORKER, Clients
 from tests.simulation.backup.copies import Copy, Reading, positions_in
 from tests.simulation.backup.source import Source
 from tests.simulation.links.sites import admin_of, insist
-from tests.simulation.tiers.lines import batches_in
 from tests.simulation.world import World
 
 
@@ -66,20 +64,7 @@ class Restoring:
         await self._ask(CancelRestore(restore_id=self._id), ErrorCode.RESOURCE_NOT_FOUND)
 
     async def read(self, topic: str, index: int = 0) -> Copy:
-        def earliest(place: dict[str, Any]) -> offsets.ListOffsets:
-            return offsets.ListOffsets(partitions=(offsets.ListOffsetsPartition(**place, timestamp=offsets.EARLIEST),))
-
-        while True:
-            if (row := await self._clients.ask(self._links, topic, index, earliest)) is None:
-                continue
-            start = end = row.offset
-            batches = []
-            while (row := await self._clients.fetch(self._links, topic, index, end, max_wait_ms=0)) is not None:
-                batches += batches_in(row.records)
-                end = batches[-1].end if batches else end
-                if end >= row.high_watermark == row.last_stable_offset:
-                    return Copy(start, end, batches)
-                await asyncio.sleep(0.05 * (not row.records))
+        return await self._clients.read_log(self._links, topic, index)
 
     async def check(self) -> None:
         reading, image = self.reading, self.reading.point.image

@@ -28,6 +28,36 @@ GRACE_S: Final = 1.6
 CATCH_UP_S: Final = 30.0
 
 
+@contextmanager
+def shrunk(actions: Counter[str], block_bytes: int, page_segments: int) -> Iterator[None]:
+    """Makes blocks, parts, pages and pauses small."""
+    continues, restart = head_rules._continues, LogTruncation.truncate_fully_and_start_at
+
+    def counting_heads(*given: Any) -> bool:
+        actions["leaders that start again after the head"] += not (result := continues(*given))
+        return result
+
+    def counting_restarts(log: LogTruncation, offset: Any, producers: Any = None) -> None:
+        actions["logs that start with producers"] += producers is not None
+        restart(log, offset, producers)
+
+    with ExitStack() as stack:
+        for module, name, value in (
+            (blocks, "BLOCK_BYTES", block_bytes),
+            (blocks, "PART_BYTES", 1_400),
+            (upload, "PAGE_SEGMENTS", page_segments),
+            (cache, "SLOT_BYTES_MIN", 100),
+            (cache, "HOLD_S", 0.5),
+            (objects, "LISTS_BYTES", block_bytes * 40),
+            (owner, "CHECK_S", 3.0),
+            (service, "RETRY_S", 1.0),
+            (head_rules, "_continues", counting_heads),
+            (LogTruncation, "truncate_fully_and_start_at", counting_restarts),
+        ):
+            stack.enter_context(patch.object(module, name, value))
+        yield
+
+
 class Store(Feature):
     """`topics` are those that may be tiered. Blocks, parts, pages and pauses are so small that a run has many."""
 
@@ -56,35 +86,8 @@ class Store(Feature):
             task_interval_ms=random.choice([200, 500]),
             list_offsets_timeout_ms=1_000,
         )
-        run.observers += [self.watch.observing(), self._shrunk(random.choice([300, 700]), random.choice([2, 4]))]
-
-    @contextmanager
-    def _shrunk(self, block_bytes: int, page_segments: int) -> Iterator[None]:
-        continues, restart = head_rules._continues, LogTruncation.truncate_fully_and_start_at
-
-        def counting_heads(*given: Any) -> bool:
-            self.actions["leaders that start again after the head"] += not (result := continues(*given))
-            return result
-
-        def counting_restarts(log: LogTruncation, offset: Any, producers: Any = None) -> None:
-            self.actions["logs that start with producers"] += producers is not None
-            restart(log, offset, producers)
-
-        with ExitStack() as stack:
-            for module, name, value in (
-                (blocks, "BLOCK_BYTES", block_bytes),
-                (blocks, "PART_BYTES", 1_400),
-                (upload, "PAGE_SEGMENTS", page_segments),
-                (cache, "SLOT_BYTES_MIN", 100),
-                (cache, "HOLD_S", 0.5),
-                (objects, "LISTS_BYTES", block_bytes * 40),
-                (owner, "CHECK_S", 3.0),
-                (service, "RETRY_S", 1.0),
-                (head_rules, "_continues", counting_heads),
-                (LogTruncation, "truncate_fully_and_start_at", counting_restarts),
-            ):
-                stack.enter_context(patch.object(module, name, value))
-            yield
+        sizes = random.choice([300, 700]), random.choice([2, 4])
+        run.observers += [self.watch.observing(), shrunk(self.actions, *sizes)]
 
     async def start(self) -> None:
         self.run.background(self._keep_looking())
