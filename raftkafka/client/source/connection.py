@@ -147,8 +147,8 @@ class BrokerConnection:
             offered = await self._exchange(wire.API_VERSIONS)
         except OversizedError:
             raise ProtocolError(self._security_hint) from None
-        if offered.get("error_code") and not offered["apis"]:
-            # An empty list would make every API look unsupported.
+        if offered.get("error_code"):
+            # The list beside an error is empty or has only ApiVersions, so every other API would look unsupported.
             raise ProtocolError("it refuses ApiVersions")
         self._versions = {each["key"]: (each["low"], each["high"]) for each in offered["apis"]}
 
