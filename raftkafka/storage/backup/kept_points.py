@@ -1,7 +1,7 @@
 """Decides which restore points a backup keeps: all recent ones, and ever fewer of the older ones.
 
-Layer 2, pure. Invariants: the newest complete restore point stays, however old it is. A clock alone drops none: the
-numbers of the restore points count the rounds, and must confirm each age. This module deletes nothing:
+Layer 2, pure. Invariants: the newest complete restore point stays, however old it is. A clock alone drops none: an
+age is measured by a monotonic clock, or else the count of rounds must confirm it. This module deletes nothing:
 `broker/object_store/garbage_collection.py` deletes the objects that only dropped restore points needed.
 """
 
@@ -52,15 +52,17 @@ def thinned(
     retention_ms: int,
     interval_ms: int,
     in_use: PointId | None,
+    ages_ms: Mapping[PointId, int] | None = None,
 ) -> list[PointId]:
     """Those of `points` that stay. They are oldest first, and the last one is new. A restore is reading `in_use`.
 
-    Each span of time keeps its oldest restore point, so the choice is stable as the spans grow with age.
+    Each span of time keeps its oldest restore point, so the choice is stable as the spans grow with age. `ages_ms` is as for
+    `expired`.
     """
     newest = points[-1]
     needed = indispensable(points, in_use)
     last_of_deleted_topics = _last_points_of(departed, [each for each in points if each.is_complete])
-    past_retention = expired(points, retention_ms=retention_ms, interval_ms=interval_ms)
+    past_retention = expired(points, retention_ms=retention_ms, interval_ms=interval_ms, ages_ms=ages_ms)
 
     kept = []
     last_kept: dict[_Span, PointId] = {}
@@ -95,15 +97,22 @@ def _last_points_of(departed: Mapping[TopicId, Departed], complete: Sequence[Poi
     return found
 
 
-def expired(points: Sequence[PointId], *, retention_ms: int, interval_ms: int) -> set[PointId]:
-    """The restore points that are past the retention, both by the time of the newest one and by the rounds since."""
+def confirmed_ages_ms(points: Sequence[PointId], *, interval_ms: int) -> dict[PointId, int]:
+    """How much older than the newest each restore point is, as far as both the times and the rounds since show it."""
     newest = points[-1]
-    now_ms = newest.time_ms
-    too_old = {
-        each
-        for each in points
-        if now_ms - each.time_ms > retention_ms and (newest.number - each.number) * interval_ms > retention_ms
+    return {
+        each: max(0, min(newest.time_ms - each.time_ms, (newest.number - each.number) * interval_ms)) for each in points
     }
+
+
+def expired(
+    points: Sequence[PointId], *, retention_ms: int, interval_ms: int, ages_ms: Mapping[PointId, int] | None = None
+) -> set[PointId]:
+    """The restore points that are past the retention. `ages_ms` has their least ages, if the caller has measured these."""
+    if ages_ms is None:
+        ages_ms = confirmed_ages_ms(points, interval_ms=interval_ms)
+    now_ms = points[-1].time_ms
+    too_old = {each for each in points if ages_ms[each] > retention_ms}
     # A restore point from a clock that was ahead expires with a later one, because it would keep all later garbage.
     last_number = max([each.number for each in too_old], default=0)
     from_the_future = {each for each in points if each.time_ms > now_ms and each.number < last_number}

@@ -152,13 +152,18 @@ class PointChain:
     def _kept_with(self, new: PointId, departed: Mapping[TopicId, Departed]) -> list[PointId]:
         """The restore points that stay once `new` is written."""
         earlier = () if self.newest is None else self.newest.kept
-        return kept_points.thinned(
-            [*earlier, new],
+        all_points = [*earlier, new]
+        in_use = self._being_restored()
+        kept = kept_points.thinned(
+            all_points,
             departed,
             retention_ms=self.expiry.retention_ms(),
             interval_ms=self._context.live.file.object_store.backup_interval_ms,
-            in_use=self._being_restored(),
+            in_use=in_use,
+            ages_ms=self.expiry.ages_ms(all_points),
         )
+        self.expiry.report_overdue(kept, in_use=in_use)
+        return kept
 
     def _being_restored(self) -> PointId | None:
         running = self._context.store.image.backup.running

@@ -3,8 +3,12 @@
 from types import SimpleNamespace
 from unittest.mock import Mock
 
+import pytest
+
+from raftkafka.broker.backup.controller import expiry as module
 from raftkafka.broker.backup.controller.expiry import WAIT_MAX_S, Expiry
 from raftkafka.model.fields import INT64_MAX
+from raftkafka.storage.backup.kept_points import thinned
 from raftkafka.storage.backup.names import PointId
 
 DAY_MS = 86_400_000
@@ -43,3 +47,37 @@ async def test_a_backup_that_is_off_expires_only_if_the_clock_says_so_throughout
     assert not expiry.may_drop_all(age_ms=30 * DAY_MS)
     time.return_value = 2 * WAIT_MAX_S
     assert expiry.may_drop_all(age_ms=30 * DAY_MS)
+
+
+def kept_after(expiry, points):
+    """As a round decides it."""
+    ages_ms = expiry.ages_ms(points)
+    kept = thinned(points, {}, retention_ms=expiry.retention_ms(), interval_ms=10_000, in_use=None, ages_ms=ages_ms)
+    expiry.report_overdue(kept, in_use=None)
+    return kept
+
+
+@pytest.mark.parametrize("clock_ms_per_day", [DAY_MS, 30 * DAY_MS, 1])
+async def test_slow_rounds_keep_the_retention_whatever_the_clock_says(clock_ms_per_day):
+    expiry, time = expiry_with(7 * DAY_MS)
+    kept = []
+    for day in range(20):
+        time.return_value = day * 86_400.0
+        kept = kept_after(expiry, [*kept, PointId(day, day * clock_ms_per_day, 0, is_complete=True)])
+    assert [each.number for each in kept] == list(range(12, 20))
+
+
+async def test_points_from_before_a_long_stop_are_reported_until_their_age_is_known(monkeypatch):
+    monkeypatch.setattr(module, "_note", noted := Mock())
+    expiry, time = expiry_with(7 * DAY_MS)
+    expiry.take_over(WEEK, in_use=None)
+    later = [PointId(WEEK[-1].number + 1 + day, (30 + day) * DAY_MS, 0, is_complete=True) for day in range(9)]
+    assert kept_after(expiry, [*WEEK, later[0]]) == [*WEEK, later[0]]
+    assert "is over for 7 restore points" in noted.call_args.args[0]
+
+    time.return_value = 2.5 * 86_400
+    assert kept_after(expiry, [*WEEK, *later[:2]]) == [*WEEK[2:], *later[:2]]
+    time.return_value = 7.5 * 86_400
+    noted.reset_mock()
+    assert kept_after(expiry, [*WEEK[2:], *later[:3]]) == later[1:3]
+    noted.assert_not_called()
