@@ -20,7 +20,9 @@ from raftkafka.broker.backup.leader.consistent_cut import Cutter
 from raftkafka.broker.backup.leader.group_offsets import store_positions
 from raftkafka.broker.backup.leader.restore_fill import fill_logs
 from raftkafka.broker.backup.leader.upload import Uploader
+from raftkafka.broker.backup.repair_requests import BeginRepair
 from raftkafka.broker.backup.sources import BackupSources, OpenStore
+from raftkafka.broker.backup.unsaved import log_unsaved
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.controller.service import Submit
 from raftkafka.broker.jobs import background
@@ -47,7 +49,12 @@ class BackupService:
     """One node's part in backups and restores. Without an `object_store`, it can still restore from another store."""
 
     def __init__(
-        self, services: Services, context: ControllerContext, object_store: StoreService | None, open_store: OpenStore
+        self,
+        services: Services,
+        context: ControllerContext,
+        object_store: StoreService | None,
+        open_store: OpenStore,
+        begin_repair: BeginRepair,
     ) -> None:
         self._services = services
         self._context = context
@@ -58,7 +65,7 @@ class BackupService:
         self._uploader: Uploader | None = None
         own_store: ObjectStore | None = None
         if object_store is not None:
-            self._uploader = Uploader(services, object_store, brakes)
+            self._uploader = Uploader(services, object_store, brakes, begin_repair)
             own_store = object_store.objects.store
         self._sources = BackupSources(context, own_store, open_store)
 
@@ -105,6 +112,11 @@ class BackupService:
     async def save_now(self) -> None:
         """Return once a round that begins after this call has written a complete restore point. Raises ApiError."""
         await self._saving_rounds().requests.wait_for_round()
+
+    async def log_unsaved(self, *, has_majority: bool) -> None:
+        """Say which of this stopping node's records the backup lacks."""
+        async with self._sources.opened(api.BackupSource()) as reader:
+            await log_unsaved(self._services, reader, has_majority=has_majority)
 
     def _saving_rounds(self) -> Rounds:
         """Raises ApiError unless this node's rounds write restore points."""

@@ -71,7 +71,8 @@ class CutLogsResponse(Response):
 class SaveJob:
     """One partition's batches to upload: those from `offset` to `end`, of which the last must be from `last_epoch`.
 
-    Unless `is_first`, they follow a batch from `epoch` that was saved `age_ms` ago.
+    Unless `is_first`, they follow a batch from `epoch` that was saved `age_ms` ago. If a request's only job has -1 for
+    both offsets, the leader instead repairs what the store has lost of that partition's remote log.
     """
 
     topic_id: TopicId

@@ -15,16 +15,19 @@ from raftkafka.model.backup import NO_BACKUP
 
 if TYPE_CHECKING:
     from raftkafka.broker.backup.service import BackupService
-    from raftkafka.broker.object_store.service import StoreService
+    from raftkafka.broker.partitions.partition import Partition
+    from raftkafka.broker.tiering.service import Tiering
 
 
 class BackupPart(Service):
     """Stands in for the `BackupService`, and builds it once a setting, the metadata or a request needs it."""
 
-    def __init__(self, services: Services, context: ControllerContext, object_store: StoreService | None) -> None:
+    def __init__(self, services: Services, context: ControllerContext, tiering: Tiering | None) -> None:
         self._services = services
         self._context = context
-        self._object_store = object_store
+        self._tiering = tiering
+        self._has_majority: Callable[[], bool] | None = None
+        """It is set once an orderly stop has begun."""
         self.built: BackupService | None = None
         if services.settings.object_store.backup_enable:
             self._service()
@@ -34,10 +37,17 @@ class BackupPart(Service):
             from raftkafka.broker.backup.service import BackupService
             from raftkafka.node.parts.tiering import open_store
 
-            self.built = BackupService(self._services, self._context, self._object_store, open_store)
+            object_store = None if self._tiering is None else self._tiering.store
+            self.built = BackupService(self._services, self._context, object_store, open_store, self._begin_repair)
             if self._services.controller.active:
                 self.built.begin()
         return self.built
+
+    async def _begin_repair(self, partition: Partition) -> None:
+        from raftkafka.broker.tiering.repair_on_request import begin_repair
+
+        assert self._tiering is not None, "only a node with a store uploads"
+        await begin_repair(self._tiering, partition)
 
     def routes(self) -> Routes:
         return dict.fromkeys(get_args(BackupRequest), Served(serve=self.handle))
@@ -56,11 +66,17 @@ class BackupPart(Service):
         if self._services.settings.object_store.backup_enable and self._services.has_started():
             from raftkafka.broker.backup.last_point import save_last_point
 
+            self._has_majority = has_majority
             await save_last_point(self._services, save_here=self._service().save_now, has_majority=has_majority)
 
     async def stop(self) -> None:
-        if self.built is not None:
-            await self.built.stop()
+        """Call this once the node serves no clients."""
+        has_majority, self._has_majority = self._has_majority, None
+        if self.built is None:
+            return
+        if has_majority is not None:
+            await self.built.log_unsaved(has_majority=has_majority())
+        await self.built.stop()
 
     async def handle(self, request: BackupRequest, *, submit: Submit) -> Response:
         """Answer an operator's request on the controller."""

@@ -141,7 +141,7 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
 
         object_store, tiering = build_tiering(given, services, member.live)
         services = replace(services, tiers=Report(tiering, node_id=settings.node_id, clock=given.clock))
-    backup = BackupPart(services, raft.context, object_store)
+    backup = BackupPart(services, raft.context, tiering)
     raft.controller.add(backup)
     return Broker(
         services=replace(services, back_up=backup.step),

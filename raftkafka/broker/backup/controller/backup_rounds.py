@@ -24,7 +24,7 @@ from raftkafka.broker.backup.controller.object_check import SUBJECT, ObjectCheck
 from raftkafka.broker.backup.controller.point_chain import PointChain
 from raftkafka.broker.backup.controller.round_requests import Outcome, RoundRequests
 from raftkafka.broker.backup.controller.trail_edits import before_damage, dated, unsaved_note, with_merged
-from raftkafka.broker.backup.controller.upload import Uploads
+from raftkafka.broker.backup.controller.upload import Uploads, ask_for_repair
 from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs import background, runner
@@ -94,8 +94,14 @@ class Rounds:
         """Repeat the rounds until the task is cancelled."""
         check_task = background.Tasks()
         if self._settings.backup_enable:
-            delay_ms = self._settings.delete_delay_ms
-            check = ObjectCheck(self._objects, self._chain, self.replace_damaged, delay_ms=delay_ms)
+            check = ObjectCheck(
+                self._objects,
+                self._chain,
+                self._reader,
+                replace=self.replace_damaged,
+                repair=partial(ask_for_repair, self._context),
+                delay_ms=self._settings.delete_delay_ms,
+            )
             check_task.start(TaskKind.BACKUP_ROUNDS, check.run, of=SUBJECT)
         try:
             await runner.repeat(self._round, every_s=self._pause_s, wake=self.requests.wake)

@@ -14,6 +14,7 @@ from typing import Final
 
 from raftkafka.broker.backup.controller.consistent_cut import Cut
 from raftkafka.broker.backup.controller.leader_requests import ask, by_leader, partition_name
+from raftkafka.broker.backup.repair_requests import repair_job
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.turns import in_slices
@@ -179,3 +180,11 @@ class Uploads:
 
     def _name_of(self, key: TopicIdPartition) -> str:
         return partition_name(self._context.store.image, key)
+
+
+async def ask_for_repair(context: ControllerContext, key: TopicIdPartition) -> None:
+    """Have a partition's leader upload again what the store has lost of its remote log. Raises ApiError."""
+    state = context.store.image.partition(key)
+    if state is not None:
+        request = SaveLogs(broker_id=context.live.file.node_id, generation=0, jobs=(repair_job(key),))
+        await ask(context, state.leader, request, SaveLogsResponse, purpose="repairs")

@@ -19,6 +19,7 @@ from typing import Final, NamedTuple
 from crc32c import crc32c
 
 from raftkafka.broker.backup.leader.compaction_brake import Brakes
+from raftkafka.broker.backup.repair_requests import BeginRepair, asks_for_repair
 from raftkafka.broker.object_store.parallel_puts import Puts
 from raftkafka.broker.object_store.service import StoreService
 from raftkafka.broker.partitions.partition import Partition
@@ -45,9 +46,12 @@ _UINT32_MAX: Final = 0xFFFF_FFFF
 class Uploader:
     """Answers the controller's `SaveLogs` requests."""
 
-    def __init__(self, services: Services, object_store: StoreService, brakes: Brakes) -> None:
+    def __init__(
+        self, services: Services, object_store: StoreService, brakes: Brakes, begin_repair: BeginRepair
+    ) -> None:
         self._services = services
         self._object_store = object_store
+        self._begin_repair = begin_repair
         self._brakes = brakes
         self._put_slots = asyncio.Semaphore(PUTS_MAX)
 
@@ -58,6 +62,8 @@ class Uploader:
         objects = self._object_store.objects
         try:
             await self._object_store.owner.check_store()
+            if len(request.jobs) == 1 and asks_for_repair(request.jobs[0]):
+                return await self._repair(request.jobs[0])
             async with Puts(objects, self._put_slots) as puts:
                 writer = _ObjectWriter(
                     puts, prefix=objects.prefix(), generation=request.generation, random=self._services.random
@@ -66,6 +72,15 @@ class Uploader:
         except StoreError as error:
             return SaveLogsResponse(problem=str(error))
         return SaveLogsResponse(logs=logs)
+
+    async def _repair(self, job: SaveJob) -> SaveLogsResponse:
+        try:
+            partition = self._services.replicas.require(job.topic_id, job.partition)
+            partition.check_leader(NO_EPOCH)
+        except ApiError as error:
+            return SaveLogsResponse(problem=error.message)
+        await self._begin_repair(partition)
+        return SaveLogsResponse(logs=(SavedLog(),))
 
 
 class _Location(NamedTuple):
