@@ -1,7 +1,7 @@
 """Tracks whether a node that has started has taken its place again, so that the next node may be restarted.
 
 Layer 5. The node has its place once it has its vote, if it is meant to have one, and has been in the ISR of all its
-partitions at one time. Later lag does not count, but a fence starts the wait anew. A background task does the work in
+partitions at one time. Later lag does not count, but a fence starts the wait again. A background task does the work in
 slices and only while something is missing, so a probe reads one attribute.
 
 Replicas that a reassignment is adding do not count, because no writer relies on them yet. A partition without a leader

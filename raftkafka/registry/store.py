@@ -30,7 +30,7 @@ from raftkafka.schemas.errors import Code, RegistryError
 
 RECORD_MAX_BYTES: Final = 1_000_000
 BEHIND_MAX_S: Final = 3_600.0
-"""A state that is older is read anew, because compaction may have removed tombstones that it has not seen."""
+"""A state that is older is read again, because compaction may have removed tombstones that it has not seen."""
 _UNREADABLE: Final = ProblemKey(TaskKind.SCHEMA_READS)
 _LOG: Final = logging.getLogger("raftkafka.registry")
 

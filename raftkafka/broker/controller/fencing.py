@@ -42,7 +42,7 @@ PROBE_AGAIN_S: Final = 0.2
 
 
 class Fencing(Service):
-    """The sessions of the brokers. They are soft state: a new controller starts them all anew."""
+    """The sessions of the brokers. They are soft state: a new controller starts them all again."""
 
     def __init__(
         self,

@@ -46,7 +46,7 @@ class Kept(Protocol):
 
 
 class GarbageFinder:
-    """The judge of one run of garbage collection. It asks the backup once, and reads the metadata anew for each partition."""
+    """The judge of one run of garbage collection. It asks the backup once, and reads the metadata again for each partition."""
 
     def __init__(
         self, objects: Objects, metadata: MetadataStore, ask_backup: Callable[[], Awaitable[Kept | None]]

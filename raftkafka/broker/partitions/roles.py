@@ -171,7 +171,7 @@ class Roles:
         replica.follower_starts.clear()
 
     def _reset_backlog(self, replica: Replica, *, has_followers: bool) -> None:
-        """Take the replica's uncommitted bytes out of the node's backlog. A leader with followers counts them anew."""
+        """Take the replica's uncommitted bytes out of the node's backlog. A leader with followers counts them again."""
         appender = replica.appender
         if appender.uncommitted is not None:
             appender.uncommitted.commit(INT64_MAX)

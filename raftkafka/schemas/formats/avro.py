@@ -22,7 +22,7 @@ class _Checker(ReaderWriterCompatibilityChecker):
     """The library's check of compatibility, made fast enough for large schemas."""
 
     def calculate_compatibility(self, reader: Any, writer: Any, location: list[str]) -> Any:
-        """The library lists a problem once for each path to it, and builds `fields_dict` anew for each field."""
+        """The library lists a problem once for each path to it, and builds `fields_dict` again for each field."""
         if reader.type == writer.type == "record":
             writer = SimpleNamespace(
                 **{key: getattr(writer, key) for key in ("type", "name", "fullname", "fields_dict")}
