@@ -188,7 +188,7 @@ async def test_a_refused_takeover_goes_on_once_the_lost_records_are_given_up(new
         await admin.create_topic("t", configs=TIERED)
     await write(cluster, range(20), uploaded=20)
     await cluster.stop()
-    shutil.rmtree(next(store.glob("*/owner")).parent)
+    shutil.rmtree(prefix := next(store.glob("*/owner")).parent)
     await restart(cluster, takeover="keep:none")
 
     async def is_refused():
@@ -197,6 +197,12 @@ async def test_a_refused_takeover_goes_on_once_the_lost_records_are_given_up(new
     await eventually(is_refused, "the log names the partition")
     async with Admin(cluster.bootstrap) as admin:
         await admin.delete_records({T0: 20})
+
+    async def names_the_directory():
+        return f"{prefix} is missing, and is not created again" in cluster.node_log(1)
+
+    await eventually(names_the_directory, "the log names the missing directory")
+    prefix.mkdir()
     await write(cluster, range(20, 30), uploaded=30)
     async with Admin(cluster.bootstrap) as admin:
         assert await offset_of(admin, T0, LATEST_TIERED) == 29

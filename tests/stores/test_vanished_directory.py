@@ -31,11 +31,13 @@ async def test_a_vanished_directory_is_not_created_again(store, tmp_path):
     assert not list(tmp_path.iterdir())
 
 
-async def test_an_empty_mount_point_takes_no_objects_until_a_takeover(store, tmp_path):
+async def test_an_empty_mount_point_takes_no_objects_and_no_takeover(store, tmp_path):
     await store.put("p/owner", b"second")
     store.belong_to(lambda: Claim(prefix="p", token="second", previous="first"))
     shutil.rmtree(tmp_path / "mount" / "objects" / "p")
-    with pytest.raises(StoreError, match="is not created again"):
-        await store.put("p/topics/a", b"x")
+    for write in (lambda: store.put("p/topics/a", b"x"), lambda: store.swap("p/owner", b"third", None)):
+        with pytest.raises(StoreError, match="objects/p is missing, and is not created again"):
+            await write()
+    (tmp_path / "mount" / "objects" / "p").mkdir()
     assert await store.swap("p/owner", b"third", None)
     await store.put("p/topics/a", b"x")

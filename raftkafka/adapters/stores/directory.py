@@ -73,16 +73,16 @@ class DirectoryStore:
 
     async def swap(self, name: str, content: bytes, version: object) -> bool:
         """Write the object if it still has `version`, or with None if it is still missing. False otherwise."""
-        # The cluster's own directory may be created: only a first claim or a takeover expects its object to be missing.
-        base = self._root if self._used_prefix() else None
+        # Only the first claim creates directories. A takeover does not, because its setting may be a forgotten one.
+        base = self._base_of_put(name) if self._used_prefix() else None
 
         def swap_under_lock(path: Path) -> bool:
-            _make_directories(self._root, base)
+            _make_directories(base or self._root, base)
             with (self._root / LOCK).open("a") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX)
                 if _read(path) != version:
                     return False
-                _write(path, content, self._root)
+                _write(path, content, base or self._root)
                 return True
 
         return await self._in_thread(name, swap_under_lock)
@@ -233,7 +233,7 @@ def _make_directories(directory: Path, base: Path | None) -> None:
     if directory == base:
         raise StoreError(
             f"the store's directory {base} is missing, and is not created again; mount its file system, which all "
-            "nodes must share; if its objects are lost for good, create the directory of object.store.url by hand"
+            "nodes must share; only if its objects are lost for good, create it by hand, for the node's user"
         )
     _make_directories(directory.parent, base)
     _make_directory(directory)

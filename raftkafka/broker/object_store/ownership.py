@@ -125,6 +125,10 @@ class Owner:
         if self._metadata.image.claim != claim:
             raise ApiError(ErrorCode.NOT_CONTROLLER, "another controller has changed the claim")
 
+    async def write_lost_token(self, claim: Claim) -> None:
+        """Write the object `owner` again if it is missing. The next renewal shows whether another cluster was faster."""
+        await self._swap(claim, None)
+
     async def _replace_token(self, epoch: int) -> None:
         if not self._metadata.image.claim.prefix:
             await self.set_claim(Claim(prefix=self.new_token(), token=self.new_token()), replaces="")
@@ -195,6 +199,16 @@ class Owner:
             if self._check_failure is not None:
                 raise StoreError(self._check_failure)
 
+    async def check_no_other_owner(self) -> None:
+        """Raise StoreError if another cluster owns the objects. It may delete them, so they replace no local record."""
+        claim = self._metadata.image.claim
+        token, _ = await self.read(claim)
+        if not token or _knows(claim, token):
+            return
+        # The controller may have renewed the claim meanwhile.
+        if not await self._metadata.wait_for(lambda image: _knows(image.claim, token), timeout_s=METADATA_LAG_S):
+            raise StoreError(f"{self._store.describe(_owner_name(claim))} has a token that this node does not know")
+
     async def read(self, claim: Claim) -> tuple[str, object]:
         """The token in the store under the claim's prefix, or "" if there is none, and the version of its object."""
         found = await self._store.get_versioned(_owner_name(claim))
@@ -244,7 +258,8 @@ class Owner:
             )
         return (
             f"{url} names another cluster with the same origin, or is an outdated copy; after a move, set "
-            "object.store.url back and follow the runbook move-to-another-bucket; a rehearsal needs no change; only if "
+            "object.store.url back and follow the runbook move-to-another-bucket; if this cluster is a rehearsal, it "
+            "needs no change; if it is the original, stop the copy now, which can delete its history; only if "
             f"the other cluster is gone for good, set object.store.takeover to adopt:{token} to continue its history, "
             f"or to keep:{token} to continue this one's, after reading in the runbook object-store what each deletes"
         )

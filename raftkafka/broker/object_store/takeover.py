@@ -8,59 +8,56 @@ Layer 3, on the controller. A cluster that was restored from older copies of its
   committed serves.
 
 A partition's *head* is its record in the metadata that names its manifest. Each new manifest has the next *generation*.
-Invariants: a takeover gives up no record that the cluster knows of. If the store lacks a partition's newest upload, it may
-be an incomplete copy, so the takeover is refused unless the leader's disk has all of that partition's records. The claim
-changes last, so no garbage is collected before, and a new controller repeats the rest.
+Invariants: a takeover never shortens a head. A store that lacks objects of a head may be an incomplete copy. The takeover is
+then refused, unless the leader's disk has these records, or the operator accepts exactly these gaps. The claim changes
+last, so no garbage is collected before, and a new controller repeats the rest.
 """
 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final, NamedTuple
+from zlib import crc32
 
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import MISSING, Owner
+from raftkafka.broker.object_store.store_contents import StoreContents
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.commands import AdoptHead, SkipProducerIds
 from raftkafka.metadata.image import Image
 from raftkafka.model.ids import Offset, ProducerId, TopicIdPartition
 from raftkafka.model.tiers import Claim, Head
-from raftkafka.ports.object_store import StoreError
+from raftkafka.ports.object_store import BadObjectError, StoreError
 from raftkafka.storage.tier import formats, names
+from raftkafka.storage.tier.formats import Entry
 
 SKIPPED_IDS: Final = 1 << 32
 """The adopted records have producers that this cluster does not know. A new one must not pass for one of them."""
 PARTITIONS_NAMED: Final = 10
 """A refusal names at most so many partitions."""
+CHECKSUM_DIGITS: Final = 8
+NO_TOKEN: Final = "0" * 32
+"""Stands for a missing token in a *waiver*: the token and a checksum of the gaps, with which the operator accepts those."""
 
 LocalStarts = Callable[[Sequence[str]], Awaitable[Mapping[tuple[str, int], Offset]]]
 """Returns the first offset on each leader's disk for the named topics, by topic and partition. Silent leaders are left out."""
 
 
 class TakeoverRefusedError(StoreError):
-    """The takeover would give up records. It has changed nothing."""
+    """The takeover could give up records. It has changed nothing."""
 
 
-class _Change(NamedTuple):
-    """The head that a partition gets."""
+class _Plan(NamedTuple):
+    """What a takeover means for one partition."""
 
     topic: str
     key: TopicIdPartition
     head: Head
-    drops_records: bool
-    """Whether it lacks records of the current head. They must then be uploaded again from the leader's disk."""
-
-
-class _Listed(NamedTuple):
-    """What a listing shows of a partition's manifests."""
-
-    generation: int
-    """The highest one, or 0."""
-    newest: list[str]
-    """The full names of its manifests. There are several if an upload was never committed, and was then repeated."""
-    has_known: bool
-    """Whether the manifest that the metadata names is there."""
+    is_new: bool
+    """Whether the head replaces the one in the metadata."""
+    gaps: list[Entry]
+    """What the store lacks of the head."""
 
 
 async def take_over(objects: Objects, owner: Owner, image: Image, order: str, local_starts: LocalStarts) -> None:
@@ -68,49 +65,68 @@ async def take_over(objects: Objects, owner: Owner, image: Image, order: str, lo
 
     It does nothing unless the order names the token that is in the store, so a forgotten setting does no harm later.
     """
-    mode, _, ordered_token = order.partition(":")
+    mode, _, ordered = order.partition(":")
     stored_token, _ = await owner.read(image.claim)
-    if (stored_token or MISSING) != ordered_token:
+    if ordered != (stored_token or MISSING) and ordered[:-CHECKSUM_DIGITS] != (stored_token or NO_TOKEN):
         return
     adopts = mode == "adopt"
     if adopts and not stored_token:
         await _require_objects(objects, image.claim.prefix)
-    changes = await _plan(objects, image, adopts=adopts)
-    await _require_local_records(objects, [each for each in changes if each.drops_records], local_starts)
+    plans = await _plan_all(objects, image, adopts=adopts)
+    incomplete = [each for each in plans if each.gaps]
+    waiver = _waiver(stored_token, mode, incomplete)
+    if incomplete and ordered != waiver:
+        await _require_local_records(objects, incomplete, local_starts, waiver)
 
-    # `keep` empties no head. A follower with a shorter log could lead next, and its start would then delete the rest.
     if adopts:
         await owner.commit(SkipProducerIds(below=ProducerId(image.next_producer_id + SKIPPED_IDS)))
-        for change in changes:
-            key = change.key
-            await owner.commit(AdoptHead(topic_id=key.topic_id, partition=key.partition, head=change.head))
+    for plan in plans:
+        if plan.is_new:
+            await owner.commit(AdoptHead(topic_id=plan.key.topic_id, partition=plan.key.partition, head=plan.head))
             runner.progressed()
+    if not stored_token:
+        # A claim without a previous token would pass for a new cluster's, which may create the store's directory.
+        await owner.write_lost_token(image.claim)
+        return
     # The stored token now counts as this cluster's previous one, so the next renewal replaces it.
     claim = Claim(prefix=image.claim.prefix, token=owner.new_token(), previous=stored_token)
     await owner.set_claim(claim, replaces=image.claim.token)
 
 
 async def _require_objects(objects: Objects, prefix: str) -> None:
-    """A store without an owner and without objects is probably the wrong one. Adopting it would empty every head."""
+    """A store without an owner and without objects is probably the wrong one."""
     directory = f"{prefix}/{names.TOPICS}"
     first_page = await anext(aiter(objects.store.list(directory)), None)
     if not first_page:
         raise TakeoverRefusedError(f"{objects.store.describe(directory)} has nothing to adopt; check object.store.url")
 
 
-async def _require_local_records(objects: Objects, dropping: list[_Change], local_starts: LocalStarts) -> None:
-    """Raise TakeoverRefusedError unless the leaders' disks have all records of these partitions."""
-    if not dropping:
-        return
-    starts = await local_starts(sorted({each.topic for each in dropping}))
+def _waiver(stored_token: str, mode: str, incomplete: list[_Plan]) -> str:
+    """It changes with the gaps, so it is void while a copy still runs, and after a further loss."""
+    checksum = crc32(mode.encode())
+    for plan in sorted(incomplete, key=lambda each: each.key):
+        checksum = crc32(" ".join([each.name for each in plan.gaps]).encode(), checksum)
+    return f"{stored_token or NO_TOKEN}{checksum:0{CHECKSUM_DIGITS}x}"
+
+
+async def _require_local_records(
+    objects: Objects, incomplete: list[_Plan], local_starts: LocalStarts, waiver: str
+) -> None:
+    """Raise TakeoverRefusedError unless the leaders can fill all gaps from their disks."""
+    starts = await local_starts(sorted({each.topic for each in incomplete}))
     at_risk: list[str] = []
-    for change in dropping:
-        name = f"{change.topic}-{change.key.partition}"
-        local_start = starts.get((change.topic, change.key.partition))
-        if local_start is None:
-            at_risk.append(f"{name} (no leader answers)")
-        elif local_start > change.head.start:
-            at_risk.append(f"{name} (on disk from offset {local_start})")
+    for plan in incomplete:
+        name = f"{plan.topic}-{plan.key.partition}"
+        first = max(plan.gaps[0].start, plan.head.start)
+        lacking = f"between offsets {first} and {plan.gaps[-1].end - 1}"
+        local_start = starts.get((plan.topic, plan.key.partition))
+        if plan.is_new:
+            # A log that does not continue the new head starts again after it, so no disk can be counted on.
+            at_risk.append(f"{name} (to be adopted) {lacking}")
+        elif local_start is None:
+            at_risk.append(f"{name} (no leader answers) {lacking}")
+        elif local_start > first:
+            at_risk.append(f"{name} (on disk from offset {local_start}) {lacking}")
     if not at_risk:
         return
 
@@ -118,52 +134,59 @@ async def _require_local_records(objects: Objects, dropping: list[_Change], loca
     if len(at_risk) > PARTITIONS_NAMED:
         named += f" and {len(at_risk) - PARTITIONS_NAMED} more"
     raise TakeoverRefusedError(
-        f"object.store.takeover is refused, because it would drop the history of {named}: "
-        f"{objects.store.describe(objects.prefix())} lacks the newest uploads; set object.store.url to the store that "
-        "has them, or stop the nodes and copy all objects again; if no store has them, see the runbook object-store"
+        f"object.store.takeover is refused, because {objects.store.describe(objects.prefix())} lacks records of {named}; "
+        "set object.store.url to the store that has them, or stop the nodes and copy all objects again; if no store "
+        f"has them, see the runbook object-store, which needs the waiver {waiver}"
     )
 
 
-async def _plan(objects: Objects, image: Image, *, adopts: bool) -> list[_Change]:
-    """The heads that do not fit what the store has, and their replacements. It changes nothing."""
-    changes: list[_Change] = []
+async def _plan_all(objects: Objects, image: Image, *, adopts: bool) -> list[_Plan]:
+    """The partitions that get a new head, or whose head has gaps. It changes nothing."""
+    plans: list[_Plan] = []
     for topic in image.topics.values():
         if not is_tiered(topic.configs):
             continue
         for state in topic.partitions:
+            if not adopts and not state.head.manifest:
+                continue
             key = TopicIdPartition(topic.topic_id, state.index)
-            head = await _fitting_head(objects, key, state.head, adopts=adopts)
-            if head is not None:
-                drops_records = head.end < state.head.end
-                changes.append(_Change(topic=topic.name, key=key, head=head, drops_records=drops_records))
+            contents = StoreContents(objects, key)
+            await contents.load()
+            new = await _head_to_adopt(objects, contents, state.head) if adopts else None
+            head = new or state.head
+            gaps = await contents.gaps_of(head)
+            if gaps or new is not None:
+                plans.append(_Plan(topic=topic.name, key=key, head=head, is_new=new is not None, gaps=gaps))
             runner.progressed()
-    return changes
+    return plans
 
 
-async def _fitting_head(objects: Objects, key: TopicIdPartition, known: Head, *, adopts: bool) -> Head | None:
-    """The head that fits what the store has of a partition. None if `known`, the head in the metadata, does."""
-    if not adopts and not known.manifest:
-        return None
-    directory = objects.directory(key)
-    listed = await _list_manifests(objects, directory, known)
-    if not known.manifest and listed.generation <= known.generation:
+async def _head_to_adopt(objects: Objects, contents: StoreContents, known: Head) -> Head | None:
+    """The head that replaces `known`, the one in the metadata. None if that stays.
+
+    A head whose manifest is lost stays too, until its leader has uploaded the records again. If it were emptied, a
+    follower with a shorter log could lead next, and its start would delete the rest.
+    """
+    if not known.manifest and contents.generation <= known.generation:
         return None  # The head has no records, and the store has only manifests that it has dropped before.
-
-    generation = max(listed.generation, known.generation + 1)
-    if adopts and f"{directory}/{known.manifest}" not in listed.newest:
-        newer = await _head_of_longest(objects, directory, listed.newest, known, generation)
-        if newer is not None:
-            return newer
-    if listed.has_known:
+    if f"{contents.directory}/{known.manifest}" in contents.newest:
         return None
-    return Head(generation=generation, start=known.start, end=known.start)
+
+    generation = max(contents.generation, known.generation + 1)
+    try:
+        newer = await _head_of_longest(objects, contents, known, generation)
+    except BadObjectError as error:
+        raise TakeoverRefusedError(
+            f"object.store.takeover is refused, because {error}; put it back, or copy all objects again"
+        ) from None
+    if newer is None and not known.manifest:
+        return Head(generation=generation, start=known.start, end=known.start)
+    return newer
 
 
-async def _head_of_longest(
-    objects: Objects, directory: str, full_names: list[str], known: Head, generation: int
-) -> Head | None:
-    """The head of the manifest that ends last. None if that ends before `known`, or has only deleted records."""
-    manifests = {names.last_part(name): await objects.get(name, formats.decode_manifest) for name in full_names}
+async def _head_of_longest(objects: Objects, contents: StoreContents, known: Head, generation: int) -> Head | None:
+    """The head of the newest manifest that ends last. None if that ends before `known`, or has only deleted records."""
+    manifests = {names.last_part(name): await objects.get(name, formats.decode_manifest) for name in contents.newest}
     longest = max(manifests, key=lambda name: manifests[name].entries[-1].end, default=None)
     least_end = max(known.end, known.start + 1)
     if longest is None or manifests[longest].entries[-1].end < least_end:
@@ -172,25 +195,4 @@ async def _head_of_longest(
     manifest = manifests[longest]
     # A manifest's leader epochs begin at the start that its partition had then.
     start = max(known.start, manifest.epochs.entries()[0].start_offset)
-    return await objects.head_of(directory, longest, manifest, generation=generation, start=start)
-
-
-async def _list_manifests(objects: Objects, directory: str, known: Head) -> _Listed:
-    newest_generation = 0
-    newest_names: list[str] = []
-    has_known = False
-    async for page in objects.store.list(directory):
-        for name in page:
-            if not name.endswith(names.MANIFEST):
-                continue
-            if names.last_part(name) == known.manifest:
-                has_known = True
-            parsed = names.parse(name)
-            if parsed is None or parsed.generation < newest_generation:
-                continue
-            if parsed.generation > newest_generation:
-                newest_generation = parsed.generation
-                newest_names = []
-            newest_names.append(name)
-        runner.progressed()
-    return _Listed(generation=newest_generation, newest=newest_names, has_known=has_known)
+    return await objects.head_of(contents.directory, longest, manifest, generation=generation, start=start)

@@ -1,13 +1,13 @@
 """A restored cluster adopts the newest objects, and loses no record of its own disks to objects that are gone."""
 
+import re
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
 
 from raftkafka.broker.object_store.takeover import TakeoverRefusedError, take_over
 from raftkafka.metadata.commands import AdoptHead
-from raftkafka.model.tiers import TIERED_CONFIG, Claim, Head
+from raftkafka.model.tiers import TIERED_CONFIG, Claim
 from raftkafka.ports.object_store import StoreError
 from tests.unit.broker.tiering.uploaded import PREFIX, uploaded
 
@@ -34,9 +34,23 @@ class Restored:
     async def local_starts(self, topics):
         return {} if self.local_start is None else {(self.name, self.index): self.local_start}
 
-    async def adopt(self, mode="adopt"):
-        owner = SimpleNamespace(commit=self.commit, read=self.read, set_claim=self.set_claim, new_token=lambda: "new")
-        await take_over(self.tier.objects, owner, self, f"{mode}:{self.token or 'none'}", self.local_starts)
+    def new_token(self):
+        return "new"
+
+    async def write_lost_token(self, claim):
+        self.token = claim.token
+
+    @property
+    def is_owner(self):
+        return self.token in (self.claim.token, self.claim.previous or None)
+
+    async def adopt(self, mode="adopt", token=None):
+        await take_over(self.tier.objects, self, self, f"{mode}:{token or self.token or 'none'}", self.local_starts)
+
+
+def lose(tier, generation, suffix):
+    (name,) = [each for each in tier.store.objects if f"/{generation:010d}-" in each and each.endswith(suffix)]
+    del tier.store.objects[name]
 
 
 @pytest.fixture
@@ -57,15 +71,53 @@ async def test_the_newest_head_is_adopted_with_the_known_start(history, token):
     tier, heads = history
     cluster = Restored(tier, replace(heads[0], start=1), token)
     await cluster.adopt()
-    assert (cluster.head, cluster.claim.token) == (replace(heads[2], start=1), "new")
+    assert (cluster.head, cluster.is_owner) == (replace(heads[2], start=1), True)
 
 
-async def test_the_local_records_of_a_topic_that_the_original_has_deleted_stay(history):
+@pytest.mark.parametrize("mode", ["adopt", "keep"])
+@pytest.mark.parametrize("suffix", [".0", ".index"])
+@pytest.mark.parametrize("page_segments", [2, 128])
+async def test_a_copy_that_has_the_manifest_must_have_its_records_too(mode, suffix, page_segments, monkeypatch):
+    monkeypatch.setattr("raftkafka.broker.tiering.segment_upload.PAGE_SEGMENTS", page_segments)
+    async with uploaded() as tier:
+        for time_ms in range(3):
+            tier.append(time_ms, time_ms)
+            tier.roll()
+            await tier.upload()
+        lose(tier, 2, suffix)
+        with pytest.raises(TakeoverRefusedError, match="between offsets 2 and 3"):
+            await Restored(tier, tier.head, "theirs", local_start=3).adopt(mode)
+        for cluster in (
+            Restored(tier, tier.head, "theirs", local_start=2),
+            Restored(tier, replace(tier.head, start=4), "theirs", local_start=6),
+        ):
+            await cluster.adopt(mode)
+            assert cluster.is_owner
+
+
+async def test_no_disk_excuses_a_gap_in_a_newer_head(history):
     tier, heads = history
-    tier.store.objects.clear()
-    cluster = Restored(tier, replace(heads[2], start=1), "theirs")
-    await cluster.adopt()
-    assert cluster.head == Head(generation=4, start=1, end=1)
+    lose(tier, 1, ".0")
+    cluster = Restored(tier, heads[0], "theirs", local_start=0)
+    with pytest.raises(TakeoverRefusedError, match=r"\(to be adopted\) between offsets 0 and 1"):
+        await cluster.adopt()
+    assert (cluster.head, cluster.is_owner) == (heads[0], False)
+
+
+@pytest.mark.parametrize("token", ["abcd", ""])
+async def test_a_waiver_accepts_only_the_gaps_that_were_named(history, token):
+    async def waiver_after(given):
+        with pytest.raises(TakeoverRefusedError) as refusal:
+            await cluster.adopt(token=given)
+        return re.search("waiver ([0-9a-f]+)$", str(refusal.value))[1]
+
+    tier, heads = history
+    cluster = Restored(tier, heads[0], token)
+    lose(tier, 2, ".0")
+    first = await waiver_after(None)
+    lose(tier, 3, ".0")
+    await cluster.adopt(token=await waiver_after(first))
+    assert (cluster.head, cluster.is_owner) == (heads[2], True)
 
 
 @pytest.mark.parametrize("mode", ["adopt", "keep"])
@@ -87,11 +139,12 @@ async def test_keep_changes_no_head_whose_manifest_is_there(history):
     assert (cluster.head, cluster.claim.token) == (heads[0], "new")
 
 
-async def test_keep_empties_no_head_because_only_the_leader_is_known_to_have_the_records(history):
+@pytest.mark.parametrize("mode", ["adopt", "keep"])
+async def test_no_head_is_emptied_because_only_the_leader_is_known_to_have_the_records(history, mode):
     tier, heads = history
     tier.store.objects.clear()
     cluster = Restored(tier, heads[2], "theirs", local_start=0)
-    await cluster.adopt("keep")
+    await cluster.adopt(mode)
     assert (cluster.head, cluster.claim.token) == (heads[2], "new")
 
 
