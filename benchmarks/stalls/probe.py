@@ -139,6 +139,11 @@ class ShiftedClock(SystemClock):
     def now_ms(self) -> TimestampMs:
         return TimestampMs(super().now_ms() + self._ahead_ms)
 
+    @property
+    def moved_ms(self) -> int:
+        """With this, the node takes a shift for time that has passed."""
+        return self._ahead_ms
+
 
 class ProbedNode(Node):
     """Each method `order_*` is an order. Jobs that run on a timer are started by an order, so that a row has only one."""

@@ -4,7 +4,8 @@ Layer 3, on the controller. Garbage collection has two steps, with the grace per
 them, so that readers with older metadata can finish:
 1. A *scan* lists the cluster's objects, and writes the names of the garbage among them into a *garbage list*. That is an
    object too, with the time in its name, so a new controller continues the work.
-2. Once a garbage list is older than the grace period, its objects are judged again and deleted.
+2. Once a garbage list is older than the grace period, its objects are judged again and deleted. The event loop's clock
+   measures that, because a wall clock may jump. The time in the name only shortens the wait of a new controller.
 
 Invariants: an object is deleted only if it was garbage at the scan and is garbage still (O9), and only directly after the
 cluster has proved that it owns the objects (O10). `garbage_finder.py` decides what is garbage. An object that the
@@ -23,12 +24,16 @@ from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.object_store.garbage_finder import GarbageFinder, Kept
 from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import Owner
+from raftkafka.broker.object_store.steady_clock import SteadyClock
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.object_store import BadObjectError, StoreError
 from raftkafka.storage.tier import formats, names
 
 SCANS: Final = 4
 """The scans in one grace period."""
+INHERITED_WAIT_MS: Final = 6 * 3_600_000
+"""A garbage list of another process waits at least this long here, or the grace period if that is shorter. Either clock
+may be wrong. It is less than a day, so that a cluster that restarts every day deletes its garbage."""
 NAMES_MAX: Final = 5_000
 """A garbage list is written as soon as it has so many names."""
 LISTS_REMEMBERED: Final = 20
@@ -69,12 +74,14 @@ class GarbageCollector:
         self._objects = objects
         self._owner = owner
         self._metadata = metadata
-        self._clock = clock
+        self._clock = SteadyClock(clock)
         self._random = random
         self._grace_ms = grace_ms
         self._scanned_ms: int | None = None
         """When the run with this node's last scan began."""
         self._written: deque[_WrittenList] = deque(maxlen=LISTS_REMEMBERED)
+        self._due_ms: dict[str, int] = {}
+        """When the grace period of each known garbage list ends, by `SteadyClock.elapsed_ms`."""
         self.ask_backup: Callable[[], Awaitable[Kept]] | None = None
         """The backup sets this function, which tells what it needs. The function raises while that is unknown."""
         self.deleted = 0
@@ -94,7 +101,7 @@ class GarbageCollector:
         now_ms = self._clock.now_ms()
         finder = GarbageFinder(self._objects, self._metadata, self._kept_by_backup)
         refusals = _Refusals()
-        for list_name in await self._due_lists(prefix, now_ms):
+        for list_name in await self._due_lists(prefix):
             await self._delete_listed(finder, list_name, refusals)
         if self._is_scan_due(now_ms):
             await self._scan(finder, prefix, is_active, refusals)
@@ -154,20 +161,29 @@ class GarbageCollector:
             return
         name = names.new_garbage_list(prefix, self._clock.now_ms(), self._random.getrandbits)
         await self._objects.put(name, formats.seal(name, garbage))
+        self._due_ms[name] = self._clock.elapsed_ms() + self._grace_ms
         self._written.append(_WrittenList(written_ms=self._clock.now_ms(), names=set(garbage)))
 
     # Step 2: the deletion
 
-    async def _due_lists(self, prefix: str, now_ms: int) -> list[str]:
+    async def _due_lists(self, prefix: str) -> list[str]:
         """The names of the garbage lists whose grace period is over."""
-        due: list[str] = []
+        due_ms: dict[str, int] = {}
         async for page in self._objects.store.list(f"{prefix}/{names.GARBAGE}"):
             for name in page:
                 written_ms = names.time_of_garbage_list(name)
-                if written_ms is not None and now_ms - written_ms >= self._grace_ms:
-                    due.append(name)
+                if name in self._due_ms:
+                    due_ms[name] = self._due_ms[name]
+                elif written_ms is not None:
+                    due_ms[name] = self._clock.elapsed_ms() + self._wait_of_inherited_ms(written_ms)
             runner.progressed()
-        return due
+        self._due_ms = due_ms
+        elapsed_ms = self._clock.elapsed_ms()
+        return [name for name, each in due_ms.items() if each <= elapsed_ms]
+
+    def _wait_of_inherited_ms(self, written_ms: int) -> int:
+        age_ms = self._clock.now_ms() - written_ms
+        return min(self._grace_ms, max(self._grace_ms - age_ms, INHERITED_WAIT_MS))
 
     async def _delete_listed(self, finder: GarbageFinder, list_name: str, refusals: _Refusals) -> None:
         """Delete the objects of a garbage list that are still garbage, and then the list, unless one of them stays."""

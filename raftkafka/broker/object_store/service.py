@@ -2,6 +2,7 @@
 
 Layer 3. The *probe* tries each kind of request until one attempt succeeds. The *claim* is the cluster's proof that no copy of
 it uses the same objects: the controller keeps renewing it, and collects garbage only while it holds.
+Nothing is deleted before a probe has succeeded, because a claim proves nothing in a store that cannot fence (O10).
 Invariant (O7): each loop waits only for its own work, so a slow store holds up neither the disks nor the other loops.
 """
 
@@ -82,6 +83,7 @@ class StoreService(Service):
         """The changes of the image since this service last asked for a snapshot."""
         self._claim_is_due = asyncio.Event()
         self._claim_has_failed = False
+        self._is_probed = False
         metadata.subscribe(self._on_change)
 
     def routes(self) -> Routes:
@@ -124,6 +126,7 @@ class StoreService(Service):
     async def _probe(self) -> None:
         steady = Backoff(first_s=self._interval_s, max_s=self._interval_s)
         await runner.retry(self.objects.store.probe, on=(StoreError,), backoff=steady, grace_s=0.0)
+        self._is_probed = True
 
     async def _keep_claim(self) -> None:
         await runner.repeat(
@@ -145,7 +148,7 @@ class StoreService(Service):
                 await take_over(self.objects, self.owner, self._metadata.image, self._takeover, self._local_starts)
             await self.owner.renew()
         except TakeoverRefusedError:
-            self._claim_has_failed = False  # Each attempt lists all objects, so it is not repeated early.
+            self._claim_has_failed = False  # Each attempt reads all indexes, so it is not repeated early.
             raise
         except ApiError:
             _leave_problem_as_it_is()
@@ -171,7 +174,7 @@ class StoreService(Service):
             _leave_problem_as_it_is()
 
     def _may_collect(self) -> bool:
-        return self._controller.active and self.owner.why_not() is None
+        return self._is_probed and self._controller.active and self.owner.why_not() is None
 
 
 def _has_new_tiered_topic(image: Image, changes: Changes) -> bool:

@@ -11,6 +11,7 @@ from raftkafka.ports.object_store import BadObjectError, StoreError
 from tests.unit.broker.tiering.uploaded import PREFIX, uploaded
 
 GRACE_MS = 1_000
+HOUR_MS = 3_600_000
 
 
 class Controller:
@@ -18,13 +19,13 @@ class Controller:
 
     def __init__(self, tier):
         self.tier, self.image, self.topics = tier, self, {tier.topic_partition.topic_id}
-        self.time_ms, self.is_owner = 5_000, True
+        self.moved_ms, self.jumped_ms, self.is_owner = 5_000, 0, True
         self.restart()
 
-    def restart(self):
+    def restart(self, grace_ms=GRACE_MS):
         self.tier.restart()
         self.sweep = GarbageCollector(
-            objects=self.tier.objects, owner=self, metadata=self, clock=self, random=Random(), grace_ms=GRACE_MS
+            objects=self.tier.objects, owner=self, metadata=self, clock=self, random=Random(), grace_ms=grace_ms
         )
 
     def partition(self, key):
@@ -35,10 +36,10 @@ class Controller:
             raise StoreError("another cluster owns the objects")
 
     def now_ms(self):
-        return self.time_ms
+        return self.moved_ms + self.jumped_ms
 
     async def run(self, after_ms=0):
-        self.time_ms += after_ms
+        self.moved_ms += after_ms
         await self.sweep.run(lambda: True)
 
     async def run_long(self):
@@ -86,9 +87,32 @@ async def test_garbage_stays_for_the_grace_period_also_under_a_new_controller(co
     controller.topics.clear()
     await controller.run(GRACE_MS)
     controller.restart()
+    await controller.run()
     await controller.run(GRACE_MS - 1)
     assert controller.kinds() == before
     await controller.run(1)
+    assert controller.kinds() == []
+
+
+@pytest.mark.parametrize(
+    ("events", "hours"),
+    [("jump", 24), ("restart", 24), ("restart jump", 24), ("jump restart", 6), ("day restart", 6)],
+)
+async def test_a_jump_of_the_clock_ends_no_grace_period(controller, events, hours):
+    """A process that starts after the jump cannot tell it from a long stop."""
+    controller.restart(24 * HOUR_MS)
+    controller.topics.clear()
+    await controller.run()
+    before = controller.kinds()
+    for event in events.split():
+        if event == "restart":
+            controller.restart(24 * HOUR_MS)
+        controller.jumped_ms += 1_000 * HOUR_MS * (event == "jump")
+        controller.moved_ms += 24 * HOUR_MS * (event == "day")
+    await controller.run()
+    await controller.run(hours * HOUR_MS - 1_000)
+    assert controller.kinds() == before
+    await controller.run(1_000)
     assert controller.kinds() == []
 
 

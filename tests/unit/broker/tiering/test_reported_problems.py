@@ -69,13 +69,16 @@ async def test_uploads_that_hang_are_a_stall():
 @pytest.fixture
 async def controller():
     """A running store service on the controller. Its claim is renewed every two seconds, by a mock."""
-    services = Mock()
+    services = Mock(clock=SimpleNamespace(now_ms=lambda: 0))
     services.settings.object_store = ObjectStoreSettings(backup_enable=True, task_interval_ms=2_000)
-    service = StoreService(services, Mock(probe=AsyncMock()), log=LogSettings, random=Random(0))
+    store = Mock(probe=AsyncMock())
+    service = StoreService(services, store, log=LogSettings, random=Random(0))
     service.owner = Mock(renew=AsyncMock(), why_not=lambda: None)
     service.garbage_collector = Mock(run=AsyncMock())
     service.start()
-    yield SimpleNamespace(renew=service.owner.renew, collect=service.garbage_collector.run, state=services.controller)
+    yield SimpleNamespace(
+        renew=service.owner.renew, collect=service.garbage_collector.run, state=services.controller, probe=store.probe
+    )
     await service.stop()
 
 
@@ -102,6 +105,36 @@ async def test_a_former_controller_soon_drops_the_problem_of_its_garbage_collect
     controller.state.active = False
     await asyncio.sleep(3)
     assert reported() == []
+
+
+@pytest.fixture
+def quick_collections(monkeypatch):
+    monkeypatch.setattr("raftkafka.broker.object_store.service.COLLECTION_PAUSE_MAX_S", 1.0)
+
+
+@pytest.fixture
+def slow_probe(monkeypatch):
+    """No probe ends before the event is set."""
+    has_answered = asyncio.Event()
+    probe = StoreService._probe
+
+    async def late_probe(service):
+        await has_answered.wait()
+        await probe(service)
+
+    monkeypatch.setattr(StoreService, "_probe", late_probe)
+    return has_answered
+
+
+async def test_nothing_is_collected_before_a_probe_has_succeeded(quick_collections, slow_probe, controller):
+    await asyncio.sleep(5)
+    controller.probe.side_effect = StoreError("it cannot fence")
+    slow_probe.set()
+    await asyncio.sleep(5)
+    controller.collect.assert_not_called()
+    controller.probe.side_effect = None
+    await asyncio.sleep(5)
+    controller.collect.assert_called()
 
 
 async def test_refused_commits_show_once_they_last_and_end_with_the_last_commit():
