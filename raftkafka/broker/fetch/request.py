@@ -94,10 +94,13 @@ class FetchRequest(FetchAnswer):
             return not is_remote or response.error_code is not ErrorCode.KAFKA_STORAGE_ERROR
         if not self._replica:
             return response.preferred_read_replica != NO_NODE
+        start = response.log_start_offset
+        if self.is_whole and row.partition is not None:
+            start = row.partition.earliest_offset  # A follower may keep uploaded records for long, and would spin.
         return (
             response.diverging_epoch is not None
             # Send a new log start to a follower at once: DeleteRecords waits for it.
-            or 0 <= row.asked.log_start_offset < response.log_start_offset
+            or 0 <= row.asked.log_start_offset < start
             or (self.session.hurries and not self.is_whole and not len(response.records))
         )
 

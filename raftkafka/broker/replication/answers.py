@@ -6,7 +6,7 @@ still those of the request.
 
 A log that ends where the leader's begins cannot always be compared with it. If it has diverged, no marker would end its
 open transactions, so it drops them, together with the records that the leader has deleted. It keeps its producers,
-which it needs to recognize retries (I8).
+which it needs to recognize retries (I8). A tiered log drops other records only once it has found them in the store (O4).
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.broker.partitions.head_rules import may_follow
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.followed import BEYOND_END, Followed
+from raftkafka.broker.replication.tails import may_differ, shares_last_epoch
 from raftkafka.broker.replication.truncations import Truncations
 from raftkafka.compiled import COMPILED
 from raftkafka.model.api.fetch import EpochEndOffset, FetchPartition, FetchPartitionResponse, FetchResponse
@@ -99,8 +100,8 @@ class Answers:
         appended, size, head, start = 0, len(records), partition.head, response.log_start_offset
         # The leader has deleted all that could vouch for such a tail. A transaction in it may never end.
         is_unverified = log.appender.log_end_offset == start and not followed.is_in_sync(partition)
-        may_hang = is_unverified and bool(log.producers.open_producers()) and not _shares_last_epoch(partition, records)
-        if head.manifest and (may_hang or not may_follow(log, head, start)):
+        may_hang = is_unverified and bool(log.producers.open_producers()) and not shares_last_epoch(partition, records)
+        if head.manifest and (may_hang or not may_follow(log, head, start) or may_differ(partition, response)):
             self._start_in_tier(partition, log.appender.log_end_offset)
             return 0
         awaits_upload = is_unverified and log.config.is_tiered and not head.manifest
@@ -216,6 +217,8 @@ class Answers:
             cause = f"the leader refuses to continue this log at offset {log.appender.log_end_offset}"
             self._followed.back_off(partition, ErrorCode.OFFSET_OUT_OF_RANGE, cause=cause)
             return
+        if response.error_code is ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE and self._awaits_search(partition):
+            return
         if start > log.appender.log_end_offset and log.cleanup.discard_oldest(
             now_ms=self._now_ms(), most=SEGMENTS_AT_ONCE
         ):
@@ -236,6 +239,8 @@ class Answers:
         if partition.appender.log_end_offset == offset <= partition.head.start:
             _start_at_end(partition)  # no chunk precedes it
             return
+        if self._awaits_search(partition):
+            return
         producers = None
         if offset > partition.head.start:
             producers = None if partition.remote is None else partition.remote.producers_after(partition, offset)
@@ -248,12 +253,12 @@ class Answers:
         self._followed.end_refusals(partition.topic_partition)
         _log.info("%s: the object store has the records below offset %d, copying from there", partition, offset)
 
-
-def _shares_last_epoch(partition: Partition, records: bytes | memoryview) -> bool:
-    """Whether the leader's log goes on in the epoch of this log's last batch, which proves that the two agree."""
-    first = next(walk(records), None)
-    last_epoch = partition.log.epochs.epoch_at(Offset(partition.appender.log_end_offset - 1))
-    return last_epoch == (partition.appender.leader_epoch if first is None else first.leader_epoch)
+    def _awaits_search(self, partition: Partition) -> bool:
+        """True if the log must stay for now, because this node has yet to find its records in the store."""
+        if partition.log.cleanup.is_in_store():
+            return False
+        self._followed.back_off(partition, ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE)
+        return True
 
 
 def _start_at_end(partition: Partition) -> None:

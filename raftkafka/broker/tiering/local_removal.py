@@ -2,6 +2,7 @@
 
 Layer 3. Local retention, a full disk and the leader's local start only ask for a removal. Invariant (O4): the metadata's word
 that records are uploaded is not enough. The store may have lost them, or this node may have another store than the leader.
+Nor do objects count while another cluster owns them.
 """
 
 from __future__ import annotations
@@ -16,11 +17,13 @@ from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.object_store.objects import Objects
+from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.tiering import stored_copies
 from raftkafka.broker.tiering.stored_copies import Finding, Loss
 from raftkafka.model.errors import StorageError
 from raftkafka.model.ids import Offset
+from raftkafka.ports.object_store import StoreError
 
 WORKERS: Final = 8
 AGAIN_S: Final = 1.0
@@ -31,6 +34,8 @@ class Removal(NamedTuple):
     """The subject of a replica's problem with a removal. Its leader's retention has a problem of its own."""
 
     partition: Partition
+    is_whole: bool = False
+    """Whether the replica wants to drop its whole log."""
 
     def __str__(self) -> str:
         return f"the local segments of {self.partition}"
@@ -43,11 +48,13 @@ class LocalRemoval:
         self,
         objects: Objects,
         *,
+        owner: Owner,
         save_starts: Callable[[Iterable[Partition]], Awaitable[None]],
         on_loss: Callable[[Partition, Loss], None],
     ) -> None:
         """`save_starts` makes log starts durable, and deletes the segments below them."""
         self._objects = objects
+        self._owner = owner
         self._save_starts = save_starts
         self._on_loss = on_loss
         self._problems = node_problems()
@@ -121,7 +128,7 @@ class LocalRemoval:
             return False
 
         epoch = partition.leader_epoch
-        finding = await stored_copies.search(partition, self._objects, start, end)
+        finding = await self._search(partition, start, end)
         if partition not in self._wanted:
             return False
         # Under another leader the log may have been truncated, and a head with an earlier end is another history.
@@ -139,6 +146,16 @@ class LocalRemoval:
         self._report(partition, finding)
         return False
 
+    async def _search(self, partition: Partition, start: Offset, end: Offset) -> Finding:
+        try:
+            await self._owner.check_no_other_owner()
+        except StoreError as error:
+            return Finding(end=start, error=error)
+        head = partition.head
+        if start < head.start or end > head.end:
+            return Finding(end=start)  # The head has changed during the check.
+        return await stored_copies.search(partition, self._objects, start, end)
+
     def _report(self, partition: Partition, finding: Finding) -> None:
         self._failed_at[partition] = self._now()
         cause = f"{finding.error}, so this replica keeps its records from offset {finding.end}"
@@ -148,7 +165,7 @@ class LocalRemoval:
         if partition.leader is None:
             cause += (
                 "; all nodes need the same object.store.url, and a directory must be shared; if the object is lost, "
-                "make this replica the leader, which then uploads the records again"
+                "make this replica the leader once it is in sync, and it uploads the records again"
             )
         self._problems.note(_problem_of(partition), cause)
         self._on_loss(partition, finding.loss)

@@ -73,7 +73,7 @@ async def retained_despite_loss(partition: Partition, objects: Objects, now_ms: 
     start = partition.earliest_offset
     unsent_bytes = partition.log.cleanup.unsent_bytes()
     async for entry, later_bytes in _known_entries(partition, objects, start):
-        # Without timestamps, only the lost object knew the age.
+        # Without a time, only the lost object knew the age.
         age_ms = now_ms - entry.newest_ms if entry.newest_ms >= 0 else 0
         if not _has_expired(partition.log.config, age_ms=age_ms, later_bytes=later_bytes + unsent_bytes):
             break
@@ -90,8 +90,8 @@ async def _known_entries(partition: Partition, objects: Objects, start: Offset) 
     try:
         entries = list(formats.after(await objects.entries(directory, head.manifest), start))
     except BadObjectError:
-        newest_ms = head.max_timestamp
-        entries = [Entry(head.manifest, head.start, head.end, head.size_bytes, newest_ms, newest_ms)]
+        newest_ms = _newest_possible_ms(partition)
+        entries = [Entry(head.manifest, head.start, head.end, head.size_bytes, head.max_timestamp, newest_ms)]
     later_bytes = sum([each.size for each in entries])
     for entry in entries:
         segments = [entry]
@@ -102,6 +102,18 @@ async def _known_entries(partition: Partition, objects: Objects, start: Offset) 
             later_bytes -= segment.size
             if segment.end > start:
                 yield segment, later_bytes
+
+
+def _newest_possible_ms(partition: Partition) -> int:
+    """A time that no uploaded record passes, or -1 if none is known.
+
+    Records without timestamps count by the time of their append. The head lacks that, but a later append bounds it.
+    """
+    head = partition.head
+    later = partition.log.cleanup.between(Offset(head.end - 1), Offset(head.end + 1))
+    if not later or later[0].last_append_ms < 0:
+        return -1
+    return max(head.max_timestamp, later[0].last_append_ms)
 
 
 def _has_expired(config: LogConfig, *, age_ms: int, later_bytes: int) -> bool:

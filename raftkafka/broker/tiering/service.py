@@ -14,6 +14,7 @@ from raftkafka.broker.object_store.service import StoreService
 from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.requests.services import Services
+from raftkafka.broker.tiering.abandoned_logs import AbandonedLogs
 from raftkafka.broker.tiering.disk_pressure import DiskPressure
 from raftkafka.broker.tiering.head_commits import HeadCommits
 from raftkafka.broker.tiering.local_removal import LocalRemoval
@@ -48,8 +49,12 @@ class Tiering:
             random=random,
         )
         self._removal = LocalRemoval(
-            self.objects, save_starts=services.log_dirs.save_log_starts, on_loss=self.leader_work.repair
+            self.objects,
+            owner=store.owner,
+            save_starts=services.log_dirs.save_log_starts,
+            on_loss=self.leader_work.repair,
         )
+        self._abandoned = AbandonedLogs(self.objects)
         self.pressure = DiskPressure(self.partitions, self.leader_work, self._removal, services)
         self._interval_s = settings.task_interval_ms / 1000
         self._rounds = background.Single(TaskKind.TIER_ROUNDS, self._run_rounds)
@@ -64,6 +69,7 @@ class Tiering:
         await self._rounds.stop()
         await self._disk_watch.stop()
         await self._removal.stop()
+        await self._abandoned.stop()
         await self.leader_work.stop()
         await self._head_commits.stop()
 
@@ -86,12 +92,14 @@ class Tiering:
             return
         self._add(partition)
         self._removal.resume(partition)
+        self._abandoned.role_changed(partition)
         if partition.leader is None:
             self.leader_work.forget(partition)
 
     def _add(self, partition: Partition) -> None:
         partition.remote = self._remote_tier
         partition.log.cleanup.ask_removal = partial(self._ask_removal, partition)
+        partition.log.cleanup.is_in_store = partial(self._abandoned.is_in_store, partition)
         self.partitions.setdefault(partition.space, {})[partition] = None
         self._disk_watch.start()
 
@@ -100,13 +108,16 @@ class Tiering:
             self._removal.ask(partition, start)
 
     def _remove(self, partition: Partition) -> None:
-        partition.log.cleanup.ask_removal = lambda start: None  # Ends the reference cycle with the partition.
+        # These two end the reference cycles with the partition.
+        partition.log.cleanup.ask_removal = lambda start: None
+        partition.log.cleanup.is_in_store = lambda: False
         on_disk = self.partitions.get(partition.space, {})
         on_disk.pop(partition, None)
         if not on_disk:
             self.partitions.pop(partition.space, None)
         self._remote_tier.forget(partition)
         self._removal.forget(partition)
+        self._abandoned.forget(partition)
         self.leader_work.forget(partition)
 
     async def _run_rounds(self) -> None:
@@ -115,6 +126,7 @@ class Tiering:
 
     async def _round(self) -> None:
         """Queue the led partitions for retention and uploads, and drop the downloads that nothing has used for long."""
+        self.leader_work.check_clock()
         await in_slices(self._queue_all)
         self.objects.blocks.drop_idle()
         self.objects.lists.drop_idle()

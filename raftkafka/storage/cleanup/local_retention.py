@@ -123,7 +123,7 @@ def _age_ms(segment: Segment, now_ms: int) -> int:
 
 def _size_from(segment: Segment, offset: int) -> int:
     """The segment's bytes from `offset` on, as if all its records had the same size."""
-    if segment.next_offset <= offset:
+    if segment.next_offset <= offset or not segment.size:
         return 0
     all_offsets = segment.next_offset - segment.base_offset
     later_offsets = min(all_offsets, segment.next_offset - offset)

@@ -55,6 +55,8 @@ class LogCleanup:
         """Tells an offset that compaction must not pass, because a backup has yet to read the records there."""
         self.ask_removal: Callable[[Offset], None] = lambda start: None
         """Asks the node to look for the records below an offset in its store, and then to start the log there."""
+        self.is_in_store: Callable[[], bool] = lambda: False
+        """Whether the node has just found all records of this log in its store. A call starts that search."""
         self._found_end = Offset(0)
         self._leader_start = (state.leader_epoch, Offset(0))
         """A start of the leader that this tiered follower has yet to adopt, and the leader epoch in which it holds."""

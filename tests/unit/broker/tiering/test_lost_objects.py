@@ -12,8 +12,10 @@ import pytest
 from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.tiering import segment_upload
 from raftkafka.broker.tiering.local_removal import LocalRemoval
+from raftkafka.broker.tiering.remote_retention import retained_despite_loss
 from raftkafka.broker.tiering.upload_scheduler import LeaderWork
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.ports.object_store import StoreError
 from tests.unit.broker.tiering.uploaded import NOW_MS, uploaded
 
 
@@ -30,7 +32,8 @@ class Node:
         self.work = LeaderWork(
             objects=tier.objects, head_commits=self, owner=AsyncMock(), clock=clock, random=Random(1)
         )
-        self.removal = LocalRemoval(tier.objects, save_starts=AsyncMock(), on_loss=self.work.repair)
+        self.owner = AsyncMock()
+        self.removal = LocalRemoval(tier.objects, owner=self.owner, save_starts=AsyncMock(), on_loss=self.work.repair)
         tier.log.cleanup.ask_removal = partial(self.removal.ask, tier)
 
     async def commit(self, partition, epoch, head, until):
@@ -148,6 +151,23 @@ async def test_retention_passes_a_lost_manifest_once_all_its_records_have_expire
         add_segments(node.tier, 1)
         await node.round()
         assert node.tier.head.start == start
+
+
+@pytest.mark.parametrize(("retention_ms", "start"), [(2_000, 0), (500, 8)])
+async def test_records_of_a_lost_manifest_expire_no_earlier_than_their_append(retention_ms, start):
+    """The head's largest timestamp is ancient, but says nothing about records without one."""
+    async with started(retention_ms=retention_ms) as node:
+        node.lose(".manifest")
+        assert await retained_despite_loss(node.tier, node.tier.objects, NOW_MS + 1_000) == start
+
+
+async def test_objects_that_another_cluster_owns_replace_no_local_records():
+    async with started() as node:
+        node.tier.leader = None
+        node.owner.check_no_other_owner.side_effect = StoreError("another owner")
+        assert await node.start_after_asking(8) == 0
+        node.owner.check_no_other_owner.side_effect = None
+        assert await node.start_after_asking(8) == 8
 
 
 async def test_an_upload_that_waits_for_its_commit_is_stored_once():

@@ -1,0 +1,275 @@
+"""Takeovers, lost objects and a wrong clock, on three nodes with one tiered partition."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from copy import deepcopy
+from random import Random
+from unittest.mock import AsyncMock
+
+import pytest
+
+from raftkafka.broker.fetch.request import FetchRequest
+from raftkafka.broker.tiering.segment_upload import Upload
+from raftkafka.client import Admin, Producer
+from raftkafka.model.settings.values import LogSettings
+from raftkafka.ports.object_store import StoreError
+from tests.simulation.run import configure
+from tests.simulation.test_eligibility import Scenario
+from tests.simulation.tiers.store import Bucket, SimStore
+from tests.simulation.world import World
+
+pytestmark = pytest.mark.long
+
+THEIRS = "ab" * 16
+KEEPS = {"local.retention.ms": "-1"}
+
+
+class Story(Scenario):
+    """Each record fills a segment."""
+
+    def __init__(self, configs):
+        log = LogSettings(min_insync_replicas=1, retention_check_interval_ms=500)
+        super().__init__(World(seed=1, log=log), replicas=3)
+        self.configs = {"remote.storage.enable": "true", "segment.bytes": "1024", "retention.ms": "-1"}
+        self.configs |= {"local.retention.ms": "1", **configs}
+        self.bucket = Bucket(self.world, Random(1))
+        for node in self.world.nodes.values():
+            node.object_store = SimStore(self.bucket, node.host)
+        self.configure(url="file:///simulated", task_interval_ms=500, delete_delay_ms=60_000)
+
+    def configure(self, **settings):
+        configure(self.world.nodes.values(), "object_store", **settings)
+
+    async def _create(self):
+        async with Admin(self.world.bootstrap, random=self.world.random) as admin:
+            await admin.create_topic("t", num_partitions=1, replication_factor=3, configs=self.configs)
+
+    async def write(self, count, *, until_uploaded=True):
+        async def send():
+            world = self.world
+            async with Producer(world.bootstrap, busy_poll_us=0, random=world.random, clock=world.client_clock) as to:
+                for _ in range(count):
+                    await to.send("t", bytes(700), partition=0)
+
+        await self.world.as_client(send())
+        if until_uploaded:
+            await self.comes_true(lambda: self.state().head.end >= max(self.ends().values()) - 1)
+
+    def replica(self, node_id):
+        return next(each for each in self.world.nodes[node_id].partitions() if each.topic == "t")
+
+    def starts(self):
+        return {self.replica(each).log.log_start_offset for each in self.ends()}
+
+    def follower(self):
+        return next(each for each in self.state().replicas if each != self.state().leader)
+
+    def owner_name(self):
+        return next(each for each in self.bucket.objects if each.endswith("/owner"))
+
+    def take_out(self, *suffixes, most=None):
+        """The oldest objects go first."""
+        names = [each for each in self.bucket.objects if each.endswith(suffixes)]
+        return {name: self.bucket.objects.pop(name) for name in names[:most]}
+
+    def complaints(self):
+        nodes = [each.node for each in self.world.nodes.values() if each.is_ready]
+        return " ".join(cause for node in nodes for each in node.parts.problems.current() for cause in each.causes)
+
+    async def stop_all(self):
+        for node_id in self.world.nodes:
+            self.world.kill(node_id)
+
+    async def start_all(self, takeover):
+        self.configure(takeover=takeover)
+        for node_id in self.world.nodes:
+            self.world.boot(node_id)
+        await self.comes_true(self.world.ready)
+
+    def is_owner(self):
+        return self.bucket.objects[self.owner_name()].decode() != THEIRS
+
+
+def told(tell, configs=None, takeover=""):
+    story = Story(configs or {})
+    story.configure(takeover=takeover)
+
+    async def whole():
+        await story.begin()
+        await story.write(6)
+        await tell(story)
+
+    assert story.world.run(whole()).unexpected == []
+
+
+@pytest.mark.parametrize(
+    ("mode", "remedy"), [("keep", "copy"), pytest.param("adopt", "waiver", marks=pytest.mark.release)]
+)
+def test_a_takeover_of_a_half_finished_copy_is_refused_until_its_remedy(mode, remedy):
+    async def tell(story):
+        await story.comes_true(lambda: story.starts() == {6})
+        uncopied = story.take_out(".0", most=1)
+        story.bucket.objects[story.owner_name()] = THEIRS.encode()
+        await story.comes_true(lambda: "t-0 (on disk from offset 6) between offsets" in story.complaints())
+        assert not story.is_owner()
+
+        if remedy == "copy":
+            story.bucket.objects |= uncopied
+        else:
+            waiver = re.search("waiver ([0-9a-f]+)", story.complaints())[1]
+            await story.stop_all()
+            await story.start_all(f"{mode}:{waiver}")
+        await story.comes_true(story.is_owner)
+        await story.write(2)
+        assert story.state().head.start == 0
+
+    told(tell, takeover=f"{mode}:{THEIRS}")
+
+
+def test_a_cluster_from_older_disks_adopts_the_newest_uploads_once_it_has_them_all():
+    async def tell(story):
+        await story.stop_all()
+        copies = {key: deepcopy((it.disk.root, it.disk.used_bytes)) for key, it in story.world.nodes.items()}
+        await story.start_all("")
+        await story.write(4)
+        await story.comes_true(lambda: story.state().head.end == 10)
+        await story.stop_all()
+        for key, node in story.world.nodes.items():
+            node.disk.root, node.disk.used_bytes = copies[key]
+        newest = max(each for each in story.bucket.objects if each.endswith(".0"))
+        uncopied = story.take_out(newest)
+        story.bucket.objects[story.owner_name()] = THEIRS.encode()
+        await story.start_all(f"adopt:{THEIRS}")
+        await story.comes_true(lambda: "(to be adopted)" in story.complaints())
+        story.bucket.objects |= uncopied
+        await story.comes_true(lambda: list(story.ends().values()) == [10] * 3)
+        await story.write(2)
+        assert story.state().head.start == 0
+
+    told(tell)
+
+
+def test_an_adoption_without_objects_survives_a_leader_with_a_shorter_log(monkeypatch):
+    async def tell(story):
+        head, leader = story.state().head, story.state().leader
+        heirs = [story.replica(each) for each in story.world.nodes if each != leader]
+        for heir in heirs:
+            heir.log.cleanup.ask_removal(3)
+        await story.comes_true(lambda: all(each.saved_log_start == 3 for each in heirs))
+        monkeypatch.setattr(Upload, "_upload_segment", AsyncMock(side_effect=StoreError("the line is down")))
+        story.take_out(".0", ".index", ".manifest")
+        story.bucket.objects[story.owner_name()] = THEIRS.encode()
+        await story.comes_true(story.is_owner)
+        story.world.kill(leader)
+        await story.comes_true(lambda: any(each.is_leader for each in heirs))
+        story.world.boot(leader)
+        await story.comes_true(lambda: len(story.state().isr) == 3)
+        await asyncio.sleep(2)
+        assert (story.state().head, story.starts()) == (head, {0, 3})
+
+    told(tell, KEEPS, takeover=f"adopt:{THEIRS}")
+
+
+def test_a_follower_that_has_fallen_behind_keeps_the_records_that_the_store_has_lost(monkeypatch):
+    monkeypatch.setattr("raftkafka.broker.replication.answers.SEGMENTS_AT_ONCE", 2)
+
+    async def tell(story):
+        late, leader = story.follower(), story.state().leader
+        story.world.kill(late)
+        await story.write(4)
+        story.replica(leader).log.cleanup.ask_removal(9)
+        await story.comes_true(lambda: story.replica(leader).log.log_start_offset == 9)
+        lost = story.take_out(".0", most=1)
+        story.world.boot(late)
+        await story.comes_true(lambda: "may have the last copy of the records" in story.complaints())
+        assert (story.replica(late).log.log_start_offset, story.ends()[late]) == (0, 6)
+
+        story.bucket.objects |= lost
+        await story.comes_true(lambda: late in story.state().isr)
+        assert "last copy" not in story.complaints()
+
+    told(tell, KEEPS)
+
+
+@pytest.mark.parametrize("uploaded", [8, 11], ids=["at the head's end", "within the head"])
+def test_a_follower_serves_no_diverged_records_below_its_leaders_start(uploaded):
+    async def tell(story):
+        old, heir = story.state().leader, story.follower()
+        story.bucket.cut_off += [each.host for each in story.world.nodes.values()]
+        story.world.kill(heir)
+        await story.comes_true(lambda: heir not in story.state().isr)
+        await story.write(4, until_uploaded=False)
+        await asyncio.sleep(6)  # Until the high watermark is saved.
+        for node_id in set(story.world.nodes) - {heir}:
+            story.world.stop(node_id)
+        await story.comes_true(lambda: not any(each.is_up for each in story.world.nodes.values()))
+        (third,) = set(story.world.nodes) - {old, heir}
+        story.world.nodes[third].disk.wipe("/data")
+        story.bucket.cut_off[:] = [story.world.nodes[old].host]
+        story.world.boot(heir)
+        story.world.boot(third)
+        await story.comes_true(lambda: story.world.nodes[heir].is_ready and story.state().leader == heir)
+        await story.write(uploaded - 5)
+        story.replica(heir).log.cleanup.ask_removal(8)
+        await story.comes_true(lambda: story.replica(heir).log.log_start_offset == 8)
+
+        story.world.boot(old)
+        await asyncio.sleep(6)
+        assert story.ends()[old] == 8, "it must not continue its own records"
+        story.bucket.cut_off.clear()
+        await story.comes_true(lambda: story.ends()[old] == story.ends()[heir])
+        assert story.replica(old).log.log_start_offset >= 8
+
+    told(tell, KEEPS | {"unclean.leader.election.enable": "true"})
+
+
+def test_a_follower_without_a_session_that_keeps_its_records_does_not_spin(monkeypatch):
+    attempts = []
+    attempt = FetchRequest.attempt
+    monkeypatch.setattr(
+        FetchRequest, "attempt", lambda self, **named: attempts.append(self.is_whole) or attempt(self, **named)
+    )
+
+    async def tell(story):
+        await story.stop_all()
+        configure(story.world.nodes.values(), fetch_session_slots=0)
+        await story.start_all("")
+        await story.comes_true(lambda: len(story.state().isr) == 3)
+        leader = story.state().leader
+        story.bucket.cut_off.append(story.world.nodes[story.follower()].host)
+        story.replica(leader).log.cleanup.ask_removal(3)
+        await story.comes_true(lambda: story.starts() == {0, 3})
+        attempts.clear()
+        await asyncio.sleep(2)
+        assert all(attempts)
+        assert 0 < len(attempts) < 50
+
+    told(tell, KEEPS)
+
+
+def test_a_leader_whose_clock_jumps_ahead_deletes_no_history_and_says_so():
+    async def tell(story):
+        clock = story.world.nodes[story.state().leader].clock
+        clock.jumped_ms = 365 * 86_400_000
+        await story.comes_true(lambda: "the clock has jumped ahead" in story.complaints())
+        await asyncio.sleep(2)
+        assert story.state().head.start == 0
+        clock.jumped_ms = 0
+        await story.comes_true(lambda: not story.complaints())
+
+    told(tell, {"retention.ms": "86400000"})
+
+
+def test_a_cluster_whose_copy_owns_the_objects_keeps_its_local_records():
+    async def tell(story):
+        story.bucket.objects[story.owner_name()] = THEIRS.encode()
+        before = dict(story.bucket.objects)
+        story.replica(story.state().leader).log.cleanup.ask_removal(3)
+        await story.comes_true(lambda: "if it is the original, stop the copy now" in story.complaints())
+        await asyncio.sleep(3)
+        assert story.starts() == {0}
+        assert before.items() <= story.bucket.objects.items()
+
+    told(tell, KEEPS)
