@@ -93,6 +93,7 @@ class Repair(Upload):
 def _with_remedy(partition: Partition, error: BadObjectError, *, before: Offset) -> str:
     """What the operator can do about a lost manifest or page, whose records below `before` no local segment has."""
     return (
-        f"{error}; put it back, or give up the records that only the store had, with `rk topic delete-records "
+        f"{error}; put it back; if an in-sync follower reports that it keeps these records, make it the leader; "
+        "otherwise give them up for good, with `rk topic delete-records "
         f"{partition.topic} --partition {partition.topic_partition.partition} --before {before}`"
     )

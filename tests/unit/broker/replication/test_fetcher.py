@@ -297,6 +297,7 @@ async def test_an_open_transaction_that_its_leader_cannot_vouch_for_is_dropped(
     world.set_leader(orders.topic_partition, 2)
     orders.state, orders.head = replace(orders.state, isr=isr), head
     orders.remote = SimpleNamespace(producers_after=lambda _, offset: ProducerTable(offset))
+    orders.log.cleanup.is_in_store = lambda: True
     if next_epoch is not None:
         leader.append(orders, epoch=next_epoch)
     leader.rows[topic_id] = lambda wanted: {
