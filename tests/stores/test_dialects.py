@@ -12,7 +12,9 @@ import pytest
 
 from raftkafka.adapters.stores import bucket
 from raftkafka.adapters.stores.bucket_clients import open_client
+from raftkafka.cli.backup.source import source_of
 from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.settings.keys import tiering
 from raftkafka.model.settings.values import ObjectStoreSettings
 from raftkafka.ports.object_store import StoreError
 from tests.stores.contract import opened
@@ -124,6 +126,23 @@ async def test_a_store_that_refuses_quoted_tags_still_fences():
 
 
 @isolated
+async def test_concurrent_first_swaps_all_find_out_about_the_quotes():
+    async with Service(refuses_quotes).store() as store:
+        await store.put("owner", b"first")
+        await store.put("other", b"first")
+        _, version = await store.get_versioned("owner")
+        get_versioned = store.get_versioned
+
+        async def after_another_swap(name):
+            store.get_versioned = get_versioned
+            assert await store.swap("other", b"second", version)
+            return await get_versioned(name)
+
+        store.get_versioned = after_another_swap
+        assert await store.swap("owner", b"second", version)
+
+
+@isolated
 async def test_a_lost_swap_is_not_repeated_without_quotes():
     service = Service()
     async with service.store() as store:
@@ -205,6 +224,28 @@ def test_a_virtual_hosted_bucket_is_part_of_the_host_name():
     config = open_client(settings, secret="made-up", authorities="").config
     assert config["endpoint"] == "http://b.localhost:1"
     assert config["virtual_hosted_style_request"] == "true"
+
+
+@isolated
+def test_the_source_of_a_backup_keeps_the_bucket_in_the_host_name(tmp_path):
+    def access_for(endpoint, value):
+        lines = {**LOGINS["s3"], "object.store.endpoint": endpoint, "object.store.virtual.hosted": value}
+        lines |= {"object.store.encryption": "aws:kms", "object.store.kms.key.id": "alias/a"}
+        (tmp_path / "node").write_text("".join(f"{key}={it}\n" for key, it in lines.items()))
+        return source_of("s3://b/p", str(tmp_path / "node"), "").access
+
+    for value, host in [("true", "b.localhost"), ("false", "localhost")]:
+        endpoint = access_for("http://localhost:1", value).endpoint
+        settings = ObjectStoreSettings(
+            url="s3://b", endpoint=endpoint, region="r", access_key="a", secret_key="made-up"
+        )
+        tiering.check(settings)
+        config = open_client(settings, secret="made-up", authorities="").config
+        assert config["endpoint"] == f"http://{host}:1"
+        assert config.get("virtual_hosted_style_request", "false") == value
+    for endpoint, value in [("http://localhost:1", "yes"), ("http://127.0.0.1:1", "true")]:
+        with pytest.raises(ConfigurationError, match=r"object\.store\.virtual\.hosted"):
+            access_for(endpoint, value)
 
 
 @pytest.mark.parametrize(

@@ -17,23 +17,27 @@ import obstore
 from obstore.exceptions import BaseError
 
 from raftkafka.adapters.stores.bucket_clients import Client, open_client, without_empty
+from raftkafka.adapters.stores.bucket_deletions import Deletion
 from raftkafka.adapters.stores.bucket_errors import (
     ChecksumRequiredError,
     ConnectionClosedError,
-    RefusedError,
     ThrottledError,
+    TimedOutError,
     UnmetConditionError,
     UnsupportedError,
+    blames_secret_key,
     store_error,
 )
 from raftkafka.adapters.stores.probe import CannotFenceError, cannot_fence, is_of_probe, probe
+from raftkafka.broker.object_store.transfer_window import SMALL_BYTES, TransferWindow
 from raftkafka.model.settings.values import ObjectStoreSettings
+from raftkafka.model.text_files import text_of
 from raftkafka.ports.object_store import BadObjectError, Content, StoreError, Versioned
 
 TIMEOUT_S: Final = 25.0
 """The limit for one call of obstore, with its retries."""
 SLOWEST_BYTES_PER_S: Final = 100_000
-"""A write may take longer than `TIMEOUT_S`, by the time that its bytes need at this rate."""
+"""A transfer may take longer than `TIMEOUT_S`, by the time that its bytes need at this rate."""
 REPEATS: Final = 3
 """How often a swap or a deletion is repeated after its connection was closed, or after HTTP 429."""
 THROTTLED_PAUSE_S: Final = 1.1
@@ -55,12 +59,16 @@ class BucketStore:
     def __init__(self, settings: ObjectStoreSettings, *, secret: str, authorities: str) -> None:
         """`authorities` is PEM text, or empty. A malformed key does not raise here: it fails each call, as a wrong one does."""
         self._url = settings.url.rstrip("/")
-        self._endpoint = settings.endpoint
-        self._open = partial(open_client, settings, secret=secret, authorities=authorities)
-        self._opened: Client | None = None
-        with suppress(*_OBSTORE_ERRORS):
-            self._opened = self._open()
+        self._settings = settings
+        self._secret = secret
+        self._authorities = authorities
         self._sends_checksums = False
+        self._opened: Client | None = None
+        self._open()
+        self._downloads = TransferWindow()
+        self._timed_out_downloads = 0
+        self._download_timeout = ""
+        """The message of the last large download that has timed out."""
         self._quotes_tags = True
         """Whether If-Match has the ETag as the store has sent it. Some releases of Ceph match it only without quotes."""
         self._why_no_deletions: str | None = None
@@ -77,34 +85,43 @@ class BucketStore:
     async def get(self, name: str, span: range | None = None) -> Content:
         """The object, or those of the bytes in `span` that it has. Raises BadObjectError if it is missing."""
         if span is None:
-            content, _ = await self._call(name, self._get_whole(name))
+            content, _ = await self._get_whole(name)
             return content
-        # A range cannot be empty, and the request must still tell whether the object exists.
-        length = max(len(span), 1)
+        if len(span) <= SMALL_BYTES:
+            return await self._get_span(name, span)
+
+        timed_out_earlier = self._timed_out_downloads
+        await self._downloads.wait_for_room()
+        if self._timed_out_downloads != timed_out_earlier:
+            # Otherwise the waiting downloads would time out one after the other, and the last caller would wait for hours.
+            raise StoreError(self._download_timeout)
         try:
-            request = obstore.get_range_async(self._client, name, start=span.start, length=length)
-            return memoryview(await self._call(name, request))[: len(span)]
-        except UnmetConditionError:
-            return b""  # The span begins after the object's end.
+            with self._downloads.transferring(len(span)):
+                return await self._get_span(name, span)
+        except TimedOutError as error:
+            self._timed_out_downloads += 1
+            self._download_timeout = str(error)
+            raise
 
     async def get_versioned(self, name: str) -> Versioned | None:
         """The object with the version that `swap` takes, or None if it is missing."""
         try:
-            content, version = await self._call(name, self._get_whole(name))
+            content, version = await self._get_whole(name)
         except BadObjectError:
             return None
         return Versioned(content=bytes(content), version=version)
 
     async def swap(self, name: str, content: bytes, version: Any) -> bool:
         """Write the object if it still has `version`, or with None if it is still missing. False if the store refuses."""
-        if await self._write_if(name, content, version, quoted=self._quotes_tags):
+        quoted = self._quotes_tags  # A concurrent swap may change it.
+        if await self._write_if(name, content, version, quoted=quoted):
             return True
         if not (version and self._url.startswith("s3:")):
             return False
         found = await self.get_versioned(name)
         if found is None or found.version != version:
             return False
-        return await self._swap_with_other_quoting(name, content, version)
+        return await self._swap_with_other_quoting(name, content, version, quoted=not quoted)
 
     async def list(self, directory: str) -> AsyncIterator[Sequence[str]]:
         """The names of all objects below `directory`, in pages."""
@@ -120,17 +137,12 @@ class BucketStore:
         if self._why_no_deletions is not None and not all(map(is_of_probe, names)):
             raise StoreError(f"nothing is deleted, since another cluster might need it: {self._why_no_deletions}")
         scheme, _, _ = self._url.partition(":")
-        names_per_call = DELETE_NAMES[scheme]
-        refusals: list[str] = []
-        for first in range(0, len(names), names_per_call):
-            refusals += await self._delete_together(names[first : first + names_per_call])
-        if len(refusals) > 1:
-            raise StoreError(f"{refusals[0]}; {len(refusals)} objects are refused in all")
-        if refusals:
-            raise StoreError(refusals[0])
+        await Deletion(self._delete_together, names_per_call=DELETE_NAMES[scheme]).run(names)
 
     async def probe(self) -> None:
         """Try each kind of request. If the store cannot fence, only probes may delete until one succeeds (O10)."""
+        if self._opened is None:
+            await self._take_new_secret()
         try:
             await probe(self)
         except CannotFenceError as error:
@@ -150,11 +162,45 @@ class BucketStore:
             )
         return self._opened
 
+    def _open(self) -> None:
+        """Create the client. After a malformed option, the earlier one stays."""
+        with suppress(*_OBSTORE_ERRORS):
+            self._opened = open_client(
+                self._settings, secret=self._secret, authorities=self._authorities, checksums=self._sends_checksums
+            )
+
+    async def _take_new_secret(self) -> None:
+        """Use what `object.store.secret.key.file` has now.
+
+        A key that works is never replaced: the new secret may belong to an access key that only a restart will set.
+        """
+        path = self._settings.secret_key_file
+        if path is None:
+            return
+        try:
+            secret = text_of(await asyncio.to_thread(path.read_bytes)).strip()
+        except (OSError, ValueError):
+            return
+        # An empty secret would select the platform's credentials.
+        if secret and secret != self._secret:
+            self._secret = secret
+            self._open()
+
     async def _get_whole(self, name: str) -> tuple[memoryview, object]:
-        """An object and its version, which is an ETag, a version id or both. It must run within `_call`."""
-        found = await obstore.get_async(self._client, name)
-        version = without_empty(e_tag=found.meta["e_tag"], version=found.meta["version"])
-        return memoryview(await found.bytes_async()), version
+        """An object and its version, which is an ETag, a version id or both."""
+        found = await self._call(name, obstore.get_async(self._client, name))
+        meta = found.meta
+        content = await self._call(name, found.bytes_async(), asked_bytes=meta["size"])
+        return memoryview(content), without_empty(e_tag=meta["e_tag"], version=meta["version"])
+
+    async def _get_span(self, name: str, span: range) -> Content:
+        # A range cannot be empty, and the request must still tell whether the object exists.
+        length = max(len(span), 1)
+        try:
+            request = obstore.get_range_async(self._client, name, start=span.start, length=length)
+            return memoryview(await self._call(name, request, asked_bytes=length))[: len(span)]
+        except UnmetConditionError:
+            return b""  # The span begins after the object's end.
 
     async def _write(self, name: str, content: Content, mode: Any) -> None:
         """Write with a mode of obstore. Checksums are sent once the store has asked for one, since others refuse them."""
@@ -169,8 +215,7 @@ class BucketStore:
                 return
         if not self._sends_checksums:  # A concurrent write may have been faster.
             self._sends_checksums = True
-            with suppress(*_OBSTORE_ERRORS):
-                self._opened = self._open(checksums=True)
+            self._open()
         await send()
 
     async def _write_if(self, name: str, content: bytes, version: Any, *, quoted: bool) -> bool:
@@ -185,9 +230,8 @@ class BucketStore:
             raise cannot_fence(self, "does not implement conditional writes") from None
         return True
 
-    async def _swap_with_other_quoting(self, name: str, content: bytes, version: Any) -> bool:
+    async def _swap_with_other_quoting(self, name: str, content: bytes, version: Any, *, quoted: bool) -> bool:
         """Repeat a swap that the store has refused although the object has `version`."""
-        quoted = not self._quotes_tags
         # A store might ignore a condition that it cannot parse, so it must first refuse a wrong one of this form.
         if await self._write_if(name, content, {"e_tag": f'"{_NO_TAG}"'}, quoted=quoted):
             raise cannot_fence(self, "accepts a write for a wrong version")
@@ -196,30 +240,21 @@ class BucketStore:
             self._quotes_tags = quoted
         return is_written
 
-    async def _delete_together(self, names: Sequence[str]) -> Sequence[str]:
-        """Return a message for each object that the store refuses to delete. Raises StoreError if the store fails."""
-        try:
-            await _repeating(lambda: self._call(names[0], obstore.delete_async(self._client, names)))
-        except BadObjectError:
-            if len(names) == 1:
-                return []  # Google and Azure report a missing object.
-        except (RefusedError, UnmetConditionError) as error:
-            if len(names) == 1:
-                return [str(error)]
-        else:
-            return []
-        # obstore skips the objects after the first that fails.
-        middle = len(names) // 2
-        return [*await self._delete_together(names[:middle]), *await self._delete_together(names[middle:])]
+    async def _delete_together(self, names: Sequence[str]) -> None:
+        await _repeating(lambda: self._call(names[0], obstore.delete_async(self._client, names)))
 
-    async def _call(self, name: str, request: Awaitable[_T], *, sent_bytes: int = 0) -> _T:
+    async def _call(self, name: str, request: Awaitable[_T], *, sent_bytes: int = 0, asked_bytes: int = 0) -> _T:
         """Await a request of obstore for the object `name`, within the timeout. Raises StoreError."""
         try:
-            async with asyncio.timeout(TIMEOUT_S + sent_bytes / SLOWEST_BYTES_PER_S):
+            async with asyncio.timeout(TIMEOUT_S + (sent_bytes + asked_bytes) / SLOWEST_BYTES_PER_S):
                 return await request
         except _OBSTORE_ERRORS as error:
-            failure = store_error(error, url=self.describe(name), endpoint=self._endpoint, sent_bytes=sent_bytes)
+            failure = store_error(
+                error, url=self.describe(name), settings=self._settings, sent_bytes=sent_bytes, asked_bytes=asked_bytes
+            )
         try:
+            if blames_secret_key(failure):
+                await self._take_new_secret()
             raise failure  # Raised outside the handler, it has no context that a traceback could show.
         finally:
             del failure  # Its traceback refers to this frame, and the cycle would keep the caller's buffers.

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from obstore.store import AzureStore, GCSStore, S3Store
 
+from raftkafka.model.settings.bucket_host import without_placeholder
 from raftkafka.model.settings.values import ObjectStoreSettings
 
 REQUEST_TIMEOUT: Final = "10min"
@@ -27,7 +28,9 @@ def open_client(settings: ObjectStoreSettings, *, secret: str, authorities: str,
     `secret` is the secret key, and `authorities` is PEM text. Either may be empty. With `checksums`, each write to S3
     has a checksum header, which Object Lock requires and some stores refuse.
     """
-    endpoint = settings.endpoint.rstrip("/")
+    endpoint = without_placeholder(settings.endpoint)
+    is_virtual_hosted = settings.virtual_hosted or endpoint != settings.endpoint
+    endpoint = endpoint.rstrip("/")
     _, _, path = settings.url.partition("://")
     bucket, _, prefix = path.partition("/")
     http = without_empty(allow_http=endpoint.startswith("http:"), root_certificate=authorities, timeout=REQUEST_TIMEOUT)
@@ -41,13 +44,13 @@ def open_client(settings: ObjectStoreSettings, *, secret: str, authorities: str,
     if settings.url.startswith("az:"):
         account = without_empty(endpoint=endpoint, account_name=settings.account)
         return AzureStore(bucket, **shared, **account, **_azure_login(secret))
-    if settings.virtual_hosted:
+    if is_virtual_hosted:
         endpoint = endpoint.replace("://", f"://{bucket}.", 1)  # obstore adds the bucket only to Amazon's own host.
     location = without_empty(
         endpoint=endpoint,
         aws_endpoint_url_s3=endpoint,
         region=settings.region,
-        virtual_hosted_style_request=settings.virtual_hosted,
+        virtual_hosted_style_request=is_virtual_hosted,
     )
     writes = without_empty(
         checksum_algorithm="SHA256" if checksums else "",

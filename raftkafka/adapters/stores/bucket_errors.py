@@ -11,8 +11,10 @@ from typing import Final
 
 from obstore.exceptions import AlreadyExistsError, PreconditionError
 
+from raftkafka.model.settings.values import ObjectStoreSettings
 from raftkafka.ports.object_store import BadObjectError, StoreError
 
+_SECRET_KEY: Final = "object.store.secret.key"  # noqa: S105 - the name of a setting
 _ENDPOINT: Final = "check object.store.endpoint"
 _NO_BUCKET: Final = "NoSuchBucket|ContainerNotFound"
 _CLOSED: Final = "ConnectionReset|BrokenPipe|IncompleteMessage"
@@ -22,8 +24,9 @@ _HELD: Final = "the store refuses to delete it; check the object's hold or reten
 _THROTTLED: Final = "the store limits the rate of requests"
 _UNSUPPORTED: Final = "the store does not implement the request"
 _TIMED_OUT: Final = f"no answer in time; {_ENDPOINT}"
+_REFUSED: Final = f"the store refuses the request; {_ENDPOINT}"
 _LARGE_BYTES: Final = 1 << 20
-"""If a write of this size times out, the line may be the cause."""
+"""If a transfer of this size times out, the line may be the cause."""
 _CAUSES: Final = {
     f"{_NO_BUCKET}|InvalidBucketName": "the bucket does not exist; check object.store.url",
     "RequestTimeTooSkewed": "this host's clock differs from the store's",
@@ -44,7 +47,7 @@ _CAUSES: Final = {
     "status code: 429": _THROTTLED,
     "status code: 501|<Code>NotImplemented": _UNSUPPORTED,
     "status code: 5": "the store is failing or overloaded",
-    "status code: ": f"the store refuses the request; {_ENDPOINT}",
+    "status code: ": _REFUSED,
     "InvalidCertificate": "the endpoint's certificate is not trusted for its name; check object.store.ca.file",
     "InvalidMessage": f"the endpoint does not speak TLS; {_ENDPOINT}",
     "dns error": f"the host name is unknown; {_ENDPOINT}",
@@ -78,6 +81,10 @@ class ThrottledError(StoreError):
     """The store asks for fewer requests."""
 
 
+class TimedOutError(StoreError):
+    """The request has not ended in time."""
+
+
 class UnsupportedError(StoreError):
     """The store does not implement the request, or one of its headers."""
 
@@ -87,24 +94,30 @@ _KINDS: Final[dict[str, type[StoreError]]] = {
     _DENIED: RefusedError,
     _HELD: RefusedError,
     _THROTTLED: ThrottledError,
+    _TIMED_OUT: TimedOutError,
     _UNSUPPORTED: UnsupportedError,
 }
 """The causes that a caller can act on."""
 
 
-def store_error(error: Exception, *, url: str, endpoint: str, sent_bytes: int = 0) -> StoreError:
+def store_error(
+    error: Exception, *, url: str, settings: ObjectStoreSettings, sent_bytes: int = 0, asked_bytes: int = 0
+) -> StoreError:
     """The error for a failed request for the object at `url`.
 
-    `endpoint` is empty for the provider's own. `sent_bytes` is the size of the object, if the request writes one.
+    `sent_bytes` is the size of the object if the request writes one, and `asked_bytes` what a read expects.
     """
     message = "TimedOut" if isinstance(error, TimeoutError) else str(error)
     # obstore raises the same exception for a missing object and a missing bucket.
     if isinstance(error, FileNotFoundError) and not re.search(_NO_BUCKET, message):
         return BadObjectError(f"the object {url} is missing")
 
-    where = f"{url} at {endpoint}" if endpoint else url
+    where = f"{url} at {settings.endpoint}" if settings.endpoint else url
     cause = _cause(message)
-    text = f"{where}: {cause}{_hint_for_write(cause, url, sent_bytes)}{_status(message)}"
+    hint = _hint_for_write(cause, settings) if sent_bytes else ""
+    if cause == _TIMED_OUT and sent_bytes + asked_bytes >= _LARGE_BYTES:
+        hint = ", and that the line between it and this node carries at least 1 Mbit/s"
+    text = f"{where}: {cause}{hint}{_status(message)}"
     if cause in _KINDS:
         return _KINDS[cause](text)
     if isinstance(error, AlreadyExistsError | PreconditionError) or "status code: 416" in message:
@@ -114,6 +127,11 @@ def store_error(error: Exception, *, url: str, endpoint: str, sent_bytes: int = 
     return StoreError(text)
 
 
+def blames_secret_key(error: StoreError) -> bool:
+    """Whether a wrong secret key is among the causes that the error names."""
+    return _SECRET_KEY in str(error)
+
+
 def _cause(message: str) -> str:
     for pattern, cause in _CAUSES.items():
         if re.search(pattern, message):
@@ -121,12 +139,12 @@ def _cause(message: str) -> str:
     return _UNKNOWN_CAUSE
 
 
-def _hint_for_write(cause: str, url: str, sent_bytes: int) -> str:
+def _hint_for_write(cause: str, settings: ObjectStoreSettings) -> str:
     """A further cause that only a write can have, and that the response does not show. It may be empty."""
-    if cause == _DENIED and sent_bytes and url.startswith("s3:"):
+    if cause == _DENIED and settings.url.startswith("s3:"):
         return "; if the bucket's policy demands encryption, set object.store.encryption"
-    if cause == _TIMED_OUT and sent_bytes >= _LARGE_BYTES:
-        return ", and that this node can send at least 1 Mbit/s to it"
+    if cause == _REFUSED and settings.encryption:
+        return ", and that the store offers object.store.encryption"  # Ceph gives no reason.
     return ""
 
 

@@ -22,6 +22,8 @@ from raftkafka.ports.object_store import BadObjectError, Content, StoreError
 
 AHEAD_BYTES: Final = 80 << 20
 """The budget of the pieces that are requested and not yet used."""
+FIRST_AHEAD_BYTES: Final = 32 << 20
+"""The budget begins with this, and grows by each used piece. So a step of a restore ends in time on a slow line too."""
 REFILL_BELOW: Final = 0.8
 """New requests begin only below this share of the budget. Many pieces are then taken at once, and can share requests."""
 REQUEST_BYTES: Final = 1 << 20
@@ -66,11 +68,12 @@ async def downloaded(
     remaining = iter(wanted)
     ahead: deque[_Requested[_T]] = deque()
     ahead_bytes = 0
+    budget_bytes = min(FIRST_AHEAD_BYTES, AHEAD_BYTES)
     keep_freed_buffers()
     try:
         while True:
-            if ahead_bytes < REFILL_BELOW * AHEAD_BYTES:
-                for requested in _request_more(reader, remaining, budget_bytes=AHEAD_BYTES - ahead_bytes):
+            if ahead_bytes < REFILL_BELOW * budget_bytes:
+                for requested in _request_more(reader, remaining, budget_bytes=budget_bytes - ahead_bytes):
                     ahead.append(requested)
                     ahead_bytes += requested.cost_bytes
             if not ahead:
@@ -80,6 +83,7 @@ async def downloaded(
             yield first.label, first.piece, await in_slices(outcomes.__next__)
             ahead.popleft()
             ahead_bytes -= first.cost_bytes
+            budget_bytes = min(budget_bytes + first.cost_bytes, AHEAD_BYTES)
     finally:
         unused = [each.request.outcomes for each in ahead]
         for future in unused:

@@ -17,7 +17,7 @@ from typing import Final, NamedTuple, TypeVar
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.object_store.cache import SLOT_BYTES_MIN, Cache, Slot, loaded
 from raftkafka.broker.object_store.rate_limits import Traffic
-from raftkafka.broker.object_store.upload_window import SMALL_BYTES, UploadWindow
+from raftkafka.broker.object_store.transfer_window import SMALL_BYTES, TransferWindow
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import Offset, TimestampMs, TopicIdPartition
@@ -72,7 +72,7 @@ class Objects:
         """The cache of decoded manifests, pages and indexes."""
         self.uploaded = Traffic()
         self.downloaded = Traffic()
-        self._window = UploadWindow()
+        self._window = TransferWindow()
 
     async def stop(self) -> None:
         """Cancel the downloads, and close the store."""
@@ -85,25 +85,29 @@ class Objects:
     async def put(self, name: str, content: Content) -> None:
         """Write an object, once the rate limit and the writes that are running allow it."""
         await self.uploaded.admit(len(content), self._settings().remote_copy_bytes_per_s)
-        if len(content) <= SMALL_BYTES:
-            await self._put_with_retries(name, content)
-        else:
-            with self.uploaded.counting_as_progress():
-                await self._window.wait_for_room(len(content))
-            with self._window.sending(len(content)):
-                await self._put_with_retries(name, content)
+        await self._put_with_retries(name, content)
         self.uploaded.size_bytes += len(content)
         runner.progressed()
 
     async def _put_with_retries(self, name: str, content: Content) -> None:
         for pause_s in PUT_PAUSES_S:
             try:
-                await self.store.put(name, content)
+                await self._put_once(name, content)
             except StoreError:
                 await sleep(pause_s)
             else:
                 return
-        await self.store.put(name, content)
+        await self._put_once(name, content)
+
+    async def _put_once(self, name: str, content: Content) -> None:
+        """Each attempt takes its own turn, so that a write that keeps failing holds up no other."""
+        if len(content) <= SMALL_BYTES:
+            await self.store.put(name, content)
+            return
+        with self.uploaded.counting_as_progress():
+            await self._window.wait_for_room()
+        with self._window.transferring(len(content)):
+            await self.store.put(name, content)
 
     async def put_manifest(self, name: str, manifest: Manifest) -> None:
         """Write a manifest or a page, and keep it in the cache for the next upload and for retention."""
@@ -212,5 +216,7 @@ class Objects:
         block = key.block
         await self.downloaded.admit(block.size, self._settings().remote_fetch_bytes_per_s)
         span = range(block.position, block.position + block.size)
-        batches = await self.get(key.name, lambda _, content: blocks.checked(block, content), span)
+        # On a slow line, a bucket lets the download wait behind others.
+        with self.downloaded.counting_as_progress():
+            batches = await self.get(key.name, lambda _, content: blocks.checked(block, content), span)
         return batches, block.size

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import re
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -15,6 +16,7 @@ import click
 from raftkafka.cli.options import Command, cluster_options
 from raftkafka.model.api.backup import BackupSource, StoreAccess
 from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.settings.bucket_host import with_placeholder
 
 _STORE_KEYS: Final = "object.store."
 
@@ -68,6 +70,10 @@ def source_of(url: str, path: str, cluster: str) -> BackupSource:
         authorities=config.file_content("object.store.ca.file"),
     )
     url = url or config.value("object.store.url")
+    # Without a key, only the nodes' own service can be meant, and their own setting applies. A read needs no setting for
+    # encryption or for Object Lock.
+    if config.is_virtual_hosted(access.endpoint) and access.secret_key and url.startswith("s3:"):
+        access = replace(access, endpoint=with_placeholder(access.endpoint))
     if access == StoreAccess():
         return BackupSource(url=url, cluster=cluster)  # The nodes' own credentials apply.
     return BackupSource(url=url, cluster=cluster, access=access)
@@ -94,6 +100,21 @@ class _StoreConfig:
     def value(self, key: str) -> str:
         """Empty if the key is not set."""
         return self._properties.take(key) or ""
+
+    def is_virtual_hosted(self, endpoint: str) -> bool:
+        """Whether the bucket's name belongs before the host of `endpoint`."""
+        from raftkafka.model.settings.keys.tiering import faults
+        from raftkafka.model.settings.parsers import boolean
+        from raftkafka.model.settings.values import ObjectStoreSettings
+
+        key = "object.store.virtual.hosted"
+        try:
+            is_set = boolean(self.value(key) or "false")
+        except ValueError as error:
+            raise self._properties.error(key, str(error)) from None
+        for _, text in faults(ObjectStoreSettings(endpoint=endpoint, virtual_hosted=is_set)):
+            raise ConfigurationError(text)
+        return is_set
 
     def file_content(self, key: str) -> str:
         """The text of the file that `key` names. Empty if the key is not set."""
