@@ -7,12 +7,15 @@ import base64
 import hashlib
 import logging
 import subprocess
+from xml.etree import ElementTree
 
 import pytest
 
 from raftkafka.client import Admin, Producer, TopicPartition
+from raftkafka.ports.object_store import StoreError
 from raftkafka.testing import Cluster
 from tests.stores.contract import check, opened, why_unfit
+from tests.stores.life import live_through
 from tests.support.certificates import certify
 from tests.support.clusters import eventually
 from tests.support.object_stores import ACCESS_KEY, REGION, SECRET_KEY, MinIO, SeaweedFS, isolated
@@ -60,7 +63,7 @@ async def test_minio_keeps_the_contract_and_a_wrong_setting_is_named(tmp_path, m
 
 
 def create_locked_bucket(server):
-    """The bucket `locked`, in which no version of an object can be deleted for a day."""
+    """Switch to the new bucket `locked`, in which no version of an object can be deleted for a day."""
     rule = "<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>"
     lock = f"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>{rule}</ObjectLockConfiguration>"
     digest = base64.b64encode(hashlib.md5(lock.encode(), usedforsecurity=False).digest()).decode()
@@ -70,13 +73,14 @@ def create_locked_bucket(server):
     subprocess.run([*put, "-H", "x-amz-bucket-object-lock-enabled:true", url], check=True)
     headers = ["-H", f"content-md5:{digest}", "-H", "content-type:application/xml"]
     subprocess.run([*put, *headers, "--data-binary", lock, f"{url}?object-lock="], check=True)
+    server.bucket = "locked"
 
 
 @isolated
 async def test_minio_with_object_lock_keeps_the_contract_and_takes_a_tier(tmp_path):
     with MinIO(tmp_path) as server:
         await asyncio.to_thread(create_locked_bucket, server)
-        properties = {**QUICK, **server.properties(), "object.store.url": "s3://locked/a"}
+        properties = {**QUICK, **server.properties("a")}
         await check(opened(properties), many=10)
         async with Cluster(nodes=1, properties=properties) as cluster, Admin(cluster.bootstrap) as admin:
             await cluster.create_topic("t", configs=TIERED)
@@ -85,6 +89,36 @@ async def test_minio_with_object_lock_keeps_the_contract_and_takes_a_tier(tmp_pa
                     await producer.send("t", b"%500d" % number)
             await until_remote(admin, TopicPartition("t", 0), 30)
             assert [int(each.value) for each in await cluster.records("t")] == list(range(30))
+
+
+@isolated
+@pytest.mark.release
+@pytest.mark.timeout(600)
+async def test_a_cluster_tiers_saves_and_is_restored_on_minio_with_object_lock(tmp_path):
+    with MinIO(tmp_path) as server:
+        await asyncio.to_thread(create_locked_bucket, server)
+        await live_through(server.properties("site"), server.objects)
+        # The deleted restore points are only hidden, and the lock protects them.
+        versions = ElementTree.fromstring(server.request("GET", "?prefix=site%2Fpoints&versions="))
+        name = versions.findtext("{*}DeleteMarker/{*}Key")
+        (hidden,) = [each for each in versions.iterfind("{*}Version") if each.findtext("{*}Key") == name]
+        path = f"/{name}?versionId={hidden.findtext('{*}VersionId')}"
+        assert server.request("DELETE", path) is None
+        assert server.request("GET", path)
+
+
+async def check_new_secret(properties, file):
+    """The file is read again once the store refuses the key, and only then."""
+    file.write_text("made-up-and-revoked")
+    store = opened(properties)
+    for spoil in (file.unlink, file.touch, lambda: file.write_text(SECRET_KEY)):
+        spoil()
+        with pytest.raises(StoreError, match="the signature is refused"):
+            await store.get_versioned("none")
+    await store.probe()
+    file.write_text("made-up-for-the-next-start")
+    await store.probe()
+    file.write_text(f"{SECRET_KEY}\n")
 
 
 @isolated
@@ -102,6 +136,7 @@ async def test_a_cluster_tiers_over_tls_with_a_private_authority_and_a_secret_fi
         del properties["object.store.secret.key"]
         assert "check object.store.ca.file" in await why_unfit(properties)
         properties["object.store.ca.file"] = str(tmp_path / "ca.pem")
+        await check_new_secret(properties, tmp_path / "secret")
         async with Cluster(nodes=1, properties=properties) as cluster, Admin(cluster.bootstrap) as admin:
             await cluster.create_topic("t", configs=TIERED)
             async with Producer(cluster.bootstrap) as producer:

@@ -95,6 +95,7 @@ class Server:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
+        self.bucket = BUCKET
         self.port = _free_port()
         self.endpoint = f"http://{HOST}:{self.port}"
         self._process: subprocess.Popen[bytes] | None = None
@@ -116,7 +117,7 @@ class Server:
     def properties(self, prefix: str = "", *, endpoint: str = "") -> dict[str, str]:
         """The settings of a node. `endpoint` is that of a proxy in front of the server."""
         return {
-            "object.store.url": f"s3://{BUCKET}/{prefix}",
+            "object.store.url": f"s3://{self.bucket}/{prefix}",
             "object.store.endpoint": endpoint or self.endpoint,
             "object.store.region": REGION,
             "object.store.access.key": ACCESS_KEY,
@@ -172,7 +173,7 @@ class Server:
         login = ["--aws-sigv4", f"aws:amz:{REGION}:s3", "-u", f"{ACCESS_KEY}:{SECRET_KEY}"]
         headers = ["-H", "x-amz-content-sha256:UNSIGNED-PAYLOAD", "-H", "content-type:application/octet-stream"]
         options = ["-sfk", "--noproxy", "*", "-m", "30", "-X", method, *(["--data-binary", "@-"] if body else [])]
-        command = ["curl", *options, *login, *headers, f"{self.endpoint}/{BUCKET}{path}"]
+        command = ["curl", *options, *login, *headers, f"{self.endpoint}/{self.bucket}{path}"]
         done = subprocess.run(command, input=body or b"", capture_output=True, check=False)
         return None if done.returncode else done.stdout
 
