@@ -52,11 +52,17 @@ const CLOCK = { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle
 /** A producer may set any int64, such as nanoseconds. Dates end with the year 9999. */
 export const isDate = (ms) => Math.abs(ms) < Date.UTC(10_000, 0);
 
-export function time(ms) {
+export function time(ms, more = {}) {
   if (absent(ms) || ms === -1) return "–";
   if (ms < 0 || !isDate(ms)) return String(ms);
-  return formatter(Intl.DateTimeFormat, { ...DAY, ...CLOCK, fractionalSecondDigits: 3 }).format(ms);
+  return formatter(Intl.DateTimeFormat, { ...DAY, ...CLOCK, fractionalSecondDigits: 3, ...more }).format(ms);
 }
+
+/** With its offset from UTC, for a time that people pass on: `rk backup restore --at` takes one without a zone as UTC. */
+export const zonedTime = (ms) => time(ms, { timeZoneName: "shortOffset" });
+
+/** The browser's time zone, for the title of a column of times. */
+export const zone = () => formatter(Intl.DateTimeFormat, CLOCK).resolvedOptions().timeZone;
 
 export const clock = (ms) => (isDate(ms) ? formatter(Intl.DateTimeFormat, CLOCK).format(ms) : String(ms));
 

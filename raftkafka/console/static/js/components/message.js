@@ -1,6 +1,6 @@
 // One message in full: decoded, as text, or bytes in hex; and its short form for a row of a table.
 
-import { bytes, number, time } from "../format.js";
+import { bytes, number, zonedTime } from "../format.js";
 import { h, put } from "../dom.js";
 import { copy, resend } from "./resend.js";
 import { coloured, hexDump, jsonParts, marked, octets, readable } from "./payload.js";
@@ -50,7 +50,7 @@ export function showMessage(topic, message, onResent = () => {}, patterns = {}) 
     body: [
       h("dl.facts", {},
         h("dt", {}, t("topic")), h("dd.mono", {}, topic),
-        h("dt", {}, t("time")), h("dd.num", {}, time(message.timestamp_ms)),
+        h("dt", {}, t("time")), h("dd.num", {}, zonedTime(message.timestamp_ms)),
         message.transaction ? [h("dt", {}, t("message.transaction")), h("dd", {}, transactionPill(message))] : null,
         h("dt", {}, t("key")), h("dd", {}, origin(message.key), payload(message.key, patterns.key, !origin(message.key))),
         message.headers.map(([name, part]) => [h("dt.mono", {}, marked(name, patterns.headers)), h("dd", {}, payload(part, patterns.headers, true))])),

@@ -1,7 +1,7 @@
 // The message browser: read by offset, time or key, search, page, follow live, and produce.
 
 import { button, card, head } from "../components/parts.js";
-import { bytes, number, time } from "../format.js";
+import { bytes, number, time, zone } from "../format.js";
 import { get, isDenied, parse, segment, url } from "../api.js";
 import { h, put } from "../dom.js";
 import { problem, sayProblem } from "../components/notice.js";
@@ -191,7 +191,7 @@ function columns(state) {
   return [
     { name: "partition", title: t("partition.short"), right: true, width: "34px", show: (row) => String(row.partition) },
     { name: "offset", title: t("offset"), right: true, width: "52px", show: (row) => number(row.offset) },
-    { name: "time", title: t("time"), late: true, width: "196px", show: (row) => h("span.num", {}, time(row.timestamp_ms)) },
+    { name: "time", title: `${t("time")} (${zone()})`, late: true, width: "196px", show: (row) => h("span.num", {}, time(row.timestamp_ms)) },
     { name: "key", title: t("key"), mono: true, cut: true, width: "minmax(60px, 1.2fr)", show: (row) => preview(row.key, state.patterns.key) },
     { name: "value", title: t("value"), mono: true, cut: true, width: "minmax(110px, 4fr)", show: (row) => [transactionPill(row), preview(row.value, state.patterns.value)] },
     { name: "format", title: t("export.format"), late: true, width: "64px", show: (row) => schemaLink(row.value?.decoded) },

@@ -1,7 +1,7 @@
 // The timeline: a slider over the metadata log that shows each partition's leader, start time and cause.
 
 import { button, card, head, searchField, topicLink } from "../components/parts.js";
-import { duration, isNode, number, time } from "../format.js";
+import { duration, isNode, number, time, zonedTime } from "../format.js";
 import { get, segment } from "../api.js";
 import { go, remember } from "../router.js";
 import { h, put } from "../dom.js";
@@ -75,7 +75,7 @@ export async function open({ root, query, signal, title }) {
 
   function showMoment() {
     const ms = at ?? line_.last_ms;
-    put(moment, time(ms), at === null ? h("span.small.muted", {}, ` ${t("timeline.present")}`) : null);
+    put(moment, zonedTime(ms), at === null ? h("span.small.muted", {}, ` ${t("timeline.present")}`) : null);
     slider.value = String(at === null ? STEPS : Math.round(((ms - line_.first_ms) / span()) * STEPS));
     slider.setAttribute("aria-valuetext", time(ms));
     put(ends, h("span", {}, time(line_.first_ms)), h("span.count", {}, t("timeline.events", { count: line_.incidents.length })), h("span", {}, time(line_.last_ms)));
