@@ -223,7 +223,8 @@ async def test_the_plan_names_a_topic_that_retention_will_empty(tmp_path):
         await until_saved(admin)
 
     async with Cluster() as new, Admin(new.bootstrap) as admin:
-        assert (await restore(admin, source_in(tmp_path))).notes == ("topics that retention will empty: brief",)
+        report = await restore(admin, source_in(tmp_path), accepts_expiry=True)
+        assert report.notes[-1] == "topics that retention will empty: brief"
 
 
 async def test_a_restore_waits_while_the_disk_is_nearly_full(tmp_path, monkeypatch):

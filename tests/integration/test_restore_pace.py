@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from raftkafka.broker.backup.controller import restore_forecast
+from raftkafka.broker.backup.controller import restore_retention
 from raftkafka.broker.backup.leader import restore_fill as filling
 from raftkafka.broker.backup.leader import upload as saving
 from raftkafka.broker.backup.leader.restored_log import LogFill
@@ -52,8 +52,8 @@ async def test_downloads_that_outlast_a_step_are_not_repeated(saved, monkeypatch
 
     monkeypatch.setattr(filling, "STEP_S", 0.05)
     monkeypatch.setattr(BackupReader, "get", slow_get)
-    # The plan reads the first batch of each partition for its age, which is no download of the restore.
-    monkeypatch.setattr(restore_forecast, "expiry_notes", AsyncMock(return_value=()))
+    # The controller reads the first batch of each partition for its age, which is no download of a step.
+    monkeypatch.setattr(restore_retention.Probes, "read", AsyncMock())
     await assert_restored(*saved)
     assert list(requests.values()) == [1] * RECORDS
 

@@ -7,7 +7,17 @@ import time
 import pytest
 
 from raftkafka.broker.backup.controller import restore_forecast, restore_plan
-from raftkafka.client import AclBinding, AclOperation, AclResourceType, Admin, ErrorCode, Producer, TopicPartition
+from raftkafka.client import (
+    AclBinding,
+    AclOperation,
+    AclResourceType,
+    Admin,
+    ConfigResource,
+    ErrorCode,
+    Producer,
+    ResourceType,
+    TopicPartition,
+)
 from raftkafka.model.api.backup import BackupSource
 from raftkafka.model.backup import EXPIRING_NOTE
 from raftkafka.testing import Cluster
@@ -33,6 +43,7 @@ pytestmark = pytest.mark.integration
 
 E = ErrorCode
 T0 = TopicPartition("t", 0)
+DAY_MS = 86_400_000
 
 
 async def notes_of(admin, **options):
@@ -96,14 +107,26 @@ async def test_the_plan_names_who_gets_access(tmp_path):
         assert "ALLOW User:owner READ on topic t" in await notes_of(admin, source=source_in(tmp_path))
 
 
-async def test_expired_records_are_named_and_a_config_keeps_them(tmp_path):
+async def test_expired_records_stay_unless_the_caller_lets_them_go(tmp_path):
+    async def retention_ms(name):
+        resource = ConfigResource(ResourceType.TOPIC, name)
+        configs = (await admin.describe_configs([resource]))[resource]
+        return next(int(each.value) for each in configs if each.name == "retention.ms")
+
     properties = {**with_backup(tmp_path), "log.retention.check.interval.ms": "3600000"}
     async with Cluster(properties=properties, topics=["t"]) as cluster, Admin(cluster.bootstrap) as admin:
         async with Producer(cluster.bootstrap) as producer:
             await producer.send("t", value_of(0), timestamp_ms=int(time.time() - 8 * 86_400) * 1000)
         await until_saved(admin)
         options = {"topic": "t", "new_name": "copy"}
-        assert await notes_of(admin, **options) == f"{EXPIRING_NOTE}: t"
+        assert "get a longer retention" in await notes_of(admin, **options)
+        assert f"{EXPIRING_NOTE}: copy" in await notes_of(admin, accepts_expiry=True, **options)
+        (note,) = (await restore(admin, topic="t", new_name="kept")).notes
+        assert f"kept (retention.ms={await retention_ms('kept')} instead of {7 * DAY_MS})" in note
+        assert 9 * DAY_MS <= await retention_ms("kept") < 10 * DAY_MS
+        await restore(admin, topic="t", new_name="expiring", accepts_expiry=True)
+        assert await retention_ms("expiring") == 7 * DAY_MS
+
         await assert_refused(admin, E.INVALID_CONFIG, "retention.ms", configs={"retention.ms": "long"}, **options)
         assert EXPIRING_NOTE not in await notes_of(admin, configs={"retention.ms": "-1"}, **options)
         await restore(admin, configs={"retention.ms": "-1"}, **options)

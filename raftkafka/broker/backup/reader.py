@@ -21,7 +21,7 @@ from raftkafka.broker.object_store.objects import Objects, key_of
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.command_codec import UnknownCommandError
 from raftkafka.model.api.backup_steps import Piece
-from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.ids import Offset, TopicIdPartition
 from raftkafka.model.settings.values import LogSettings
 from raftkafka.ports.object_store import BadObjectError, Content, ObjectStore, StoreError
 from raftkafka.storage.backup import names, points
@@ -33,6 +33,14 @@ from raftkafka.storage.tier.names import directory_of
 
 DAMAGED_POINTS_MAX: Final = 20
 """If so many of its newest restore points are damaged, a backup counts as unreadable."""
+
+
+class LostListingError(BadObjectError):
+    """A manifest, a page or an index is missing or damaged. It has listed a partition's batches up to the offset `end`."""
+
+    def __init__(self, message: str, end: Offset) -> None:
+        super().__init__(message)
+        self.end = end
 
 
 class Catalog(NamedTuple):
@@ -128,29 +136,29 @@ class BackupReader:
     ) -> AsyncGenerator[Piece, None]:
         """The byte ranges that have a partition's batches from `offset` on: first in its remote log, then in its extents.
 
-        A piece may also have batches before that offset, or beyond the trail's end.
+        A piece may also have batches before that offset, or beyond the trail's end. Raises LostListingError.
         """
         offset = max(offset, trail.start)
         head = trail.head  # The state of the partition's remote log, if it is tiered.
         if head.manifest and offset < min(head.end, trail.end):
             directory = directory_of(prefix, key)
-            async for entry in self._objects.walk(directory, head.manifest, offset):
-                if entry.start >= trail.end:
-                    return
-                if entry.is_page:
-                    continue  # A page only lists remote segments, which the walk visits too.
-                index = await loaded(partial(self._objects.index, directory, entry))
-                runner.progressed()
-                for block in formats.after(index.blocks, offset):
-                    name, _ = key_of(directory, entry, block)
-                    yield Piece(
-                        name=name,
-                        position=block.position,
-                        size=block.size,
-                        crc=block.crc,
-                        start=block.start,
-                        end=block.end,
-                    )
+            listed_end = head.end  # Where the manifest, page or index ends that is read next.
+            try:
+                async for entry in self._objects.walk(directory, head.manifest, offset):
+                    if entry.start >= trail.end:
+                        return
+                    listed_end = entry.end
+                    if entry.is_page:
+                        continue  # A page only lists remote segments, which the walk visits too.
+                    index = await loaded(partial(self._objects.index, directory, entry))
+                    runner.progressed()
+                    for block in formats.after(index.blocks, offset):
+                        # After a repair, the entry ends before its index does, and a new segment has the other blocks.
+                        if block.start >= min(entry.end, trail.end):
+                            break
+                        yield _piece_of_block(directory, entry, block)
+            except BadObjectError as error:
+                raise LostListingError(str(error), listed_end) from None
         for extent in trail.extents(trail.count_until(offset)):
             if extent.size:
                 yield piece_of(prefix, extent)
@@ -161,6 +169,11 @@ class BackupReader:
         content = await self.store.get(name, span)
         runner.progressed()
         return content
+
+
+def _piece_of_block(directory: str, segment: formats.Entry, block: formats.Block) -> Piece:
+    name, _ = key_of(directory, segment, block)
+    return Piece(name=name, position=block.position, size=block.size, crc=block.crc, start=block.start, end=block.end)
 
 
 def piece_of(prefix: str, extent: Extent) -> Piece:

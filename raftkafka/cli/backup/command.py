@@ -27,7 +27,7 @@ from raftkafka.cli.live_line import LiveLine
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, counted, say, show
 from raftkafka.model.api.backup import DescribeBackupResponse, VerifyBackupResponse
-from raftkafka.model.backup import EMPTIED_NOTE, EXPIRING_NOTE, RestoreReport, RestoreState
+from raftkafka.model.backup import RestoreReport, RestoreState
 from raftkafka.model.disk_room import size_text
 from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -75,16 +75,6 @@ def _configs(pairs: Sequence[str]) -> dict[str, str]:
             raise click.BadParameter(f"{pair!r} is not KEY=VALUE", param_hint="--config")
         configs.append((key.strip(), value.strip()))
     return one_value_each(configs, "--config")
-
-
-def _refuse_expiry(plan: RestoreReport) -> None:
-    """Retention applies as soon as a topic opens, so the operator decides before the restore begins."""
-    for note in plan.notes:
-        if note.startswith((EMPTIED_NOTE, EXPIRING_NOTE)):
-            advice = (
-                "keep the records with --config retention.ms=-1 --config retention.bytes=-1, or give --accept-expiry"
-            )
-            raise ApiError(ErrorCode.POLICY_VIOLATION, f"{note}; {advice}")
 
 
 @click.group(no_args_is_help=True)
@@ -176,11 +166,11 @@ def verify(at: int | None, bootstrap_server: str, timeout_ms: int, json: bool, *
 @click.option("--topic", metavar="NAME", callback=not_empty, help="Restore only this topic and its group offsets.")
 @click.option("--as", "new_name", metavar="NEW", callback=not_empty, help="The name that this topic gets.")
 @click.option("--config", metavar="KEY=VALUE", multiple=True, help="A config of the restored topics; may be repeated.")
-@click.option("--accept-expiry", is_flag=True, help="Go on although retention may delete restored records at once.")
+@click.option("--accept-expiry", is_flag=True, help="Raise no retention, even if it deletes restored records at once.")
 @click.option(
     "--partial",
     is_flag=True,
-    help="Also accept a partial point, in which transactions may be torn, and the loss of damaged group offsets.",
+    help="Also accept a partial point, in which transactions may be torn, and the loss of what damaged objects have.",
 )
 @click.option("--dry-run", is_flag=True, help="Only show the plan.")
 @click.option("--no-wait", is_flag=True, help="Return when the restore has begun.")
@@ -216,8 +206,6 @@ def restore(
         plan = received
         if not json:
             show(report.restore("plan: restore", topic, new_name, plan))
-        if not (dry_run or accept_expiry):
-            _refuse_expiry(plan)
         return not dry_run
 
     async def run(admin: Admin) -> _Outcome:
@@ -229,6 +217,7 @@ def restore(
                 new_name=new_name,
                 allows_partial=partial,
                 configs=configs,
+                accepts_expiry=accept_expiry,
                 on_plan=on_plan,
             )
         except CancelledError:
@@ -258,6 +247,8 @@ def restore(
         show([f"the restore has begun; {HINT}"])
     else:
         show(["nothing was changed"])
+    if outcome.state == "done" and not outcome.report.is_complete:
+        say("the restore is done, but not complete: its notes in `rk backup status` say what it lacks")
 
 
 @backup.command()

@@ -21,7 +21,9 @@ HINT: Final = "follow it with `rk backup status --wait`, or end it with `rk back
 _GOES_ON: Final = f"the restore goes on; {HINT}"
 _ADVICE: Final = {
     ErrorCode.RESOURCE_NOT_FOUND: "see `rk backup status`",
-    ErrorCode.KAFKA_STORAGE_ERROR: "put the object back, or run `rk backup cancel` and find a point with `rk backup verify`",
+    ErrorCode.KAFKA_STORAGE_ERROR: (
+        "to lose nothing, put the object back; for an earlier point, run `rk backup cancel` and `rk backup verify`"
+    ),
     ErrorCode.CLUSTER_AUTHORIZATION_FAILED: f"restored ACLs may apply, and the restore goes on; as another user, {HINT}",
 }
 """What the operator can do after each error that ends the wait."""

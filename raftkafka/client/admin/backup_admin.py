@@ -20,6 +20,8 @@ _STORE_S: Final = 30.0
 _POLL_S: Final = 0.1
 _OUTAGES: Final = (ErrorCode.NOT_CONTROLLER, ErrorCode.REQUEST_TIMED_OUT, ErrorCode.BROKER_NOT_AVAILABLE)
 _OWN: Final = api.BackupSource()
+_SAVED_LIMITS: Final = {"retention.ms": "saved", "retention.bytes": "saved"}
+"""The controller raises no limit that a request sets. This value sets it to what each topic had."""
 
 
 class BackupAdministration(ControllerCalls):
@@ -83,12 +85,18 @@ class BackupAdministration(ControllerCalls):
         new_name: str = "",
         allows_partial: bool = False,
         configs: Mapping[str, str] | None = None,
+        accepts_expiry: bool = False,
         on_plan: Callable[[RestoreReport], bool] = lambda _: True,
     ) -> str | None:
         """Begin a restore and return its id, unless `on_plan` returns False. The cluster carries it out by itself.
 
-        `configs` replace those of the restored topics. Retention applies as soon as a topic opens, so read the plan's notes.
+        `configs` replace those of the restored topics. A topic whose retention would delete restored records within an hour
+        gets a longer one, unless `configs` set it or the caller `accepts_expiry`. `allows_partial` accepts a partial
+        restore point, and the loss of what damaged objects have. Such a call also replaces a restore of the same topics
+        that is stuck at such an object. The report's notes name each raised retention and each gap.
         """
+        if accepts_expiry:
+            configs = {**_SAVED_LIMITS, **(configs or {})}
         kind = api.RestoreBackupResponse
         request = api.RestoreBackup(
             restore_id=token_hex(16),

@@ -19,14 +19,20 @@ from raftkafka.metadata.links import range_above
 from raftkafka.metadata.topic_configs import why_invalid
 from raftkafka.model.api.backup import RestoreBackup
 from raftkafka.model.api.backup_steps import FilledLog
-from raftkafka.model.backup import RestoreState
+from raftkafka.model.backup import Restore, RestoreState
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import BACKUP
 from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.kafka_types import fitted
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import INTERNAL_TOPICS, SCHEMAS_TOPIC, why_illegal
 
 ID_CHARS_MAX: Final = 64
+SAVED_VALUE: Final = "saved"
+"""As the value of a limit of retention in a request, it keeps each topic's own limit, even if that deletes records."""
+_LIMITS: Final = ("retention.ms", "retention.bytes")
+_CONFIG_NOTE: Final = "the request sets the config "
+"""A restore's notes are its only record of the request's configs, so a later controller must find this very text."""
 _SCHEMAS_EXIST: Final = (
     f"topic {SCHEMAS_TOPIC!r} exists; to replace its schemas, restart the nodes without schema.registry.listener, "
     "delete the topic, restore, and set the listener again"
@@ -68,12 +74,13 @@ def check(image: Image, request: RestoreBackup) -> None:
             text = f"topic {name!r} exists; delete it first, or restore it under another name with --as"
             raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, text)
         return
-    existing = restorable(image)
-    if [each.name for each in existing] == [SCHEMAS_TOPIC]:
-        raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, _SCHEMAS_EXIST)
-    if existing:
-        text = f"this cluster has topics, such as {existing[0].name!r}; delete them, use empty directories, or give --topic"
+    # The registry's topic cannot simply be deleted, so it has its own advice.
+    others = [each.name for each in restorable(image) if each.name != SCHEMAS_TOPIC]
+    if others:
+        text = f"this cluster has topics, such as {others[0]!r}; delete them, use empty directories, or give --topic"
         raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, text)
+    if SCHEMAS_TOPIC in image.topic_ids:
+        raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, _SCHEMAS_EXIST)
 
 
 def _check_names(request: RestoreBackup) -> None:
@@ -93,12 +100,42 @@ def _check_names(request: RestoreBackup) -> None:
 
 
 def _check_configs(request: RestoreBackup) -> None:
-    if request.configs and (request.new_name or request.topic) == SCHEMAS_TOPIC:
-        raise ApiError(ErrorCode.INVALID_CONFIG, f"topic {SCHEMAS_TOPIC!r} keeps its saved configs")
     for key, value in sliced(request.configs):
+        if key in _LIMITS and value == SAVED_VALUE:
+            continue
+        if (request.new_name or request.topic) == SCHEMAS_TOPIC:
+            raise ApiError(ErrorCode.INVALID_CONFIG, f"topic {SCHEMAS_TOPIC!r} keeps its saved configs")
         why = why_invalid(key, value)
         if why is not None:
             raise ApiError(ErrorCode.INVALID_CONFIG, why)
+    if any(fitted(note) != note for note in config_notes(request)):
+        raise ApiError(ErrorCode.INVALID_CONFIG, "the value of a config is too long")
+
+
+def config_notes(request: RestoreBackup) -> list[str]:
+    """One note for each config of the request."""
+    return [f"{_CONFIG_NOTE}{key}={value}" for key, value in dict(request.configs).items()]
+
+
+def requested_configs(restore: Restore) -> dict[str, str]:
+    """The configs that the restore's request has set, from its notes."""
+    configs = {}
+    for note in restore.report.notes:
+        if note.startswith(_CONFIG_NOTE):
+            key, _, value = note.removeprefix(_CONFIG_NOTE).partition("=")
+            configs[key] = value
+    return configs
+
+
+def overrides_of(restore: Restore) -> dict[str, str]:
+    """The requested configs that replace the saved ones."""
+    return {key: value for key, value in requested_configs(restore).items() if value != SAVED_VALUE}
+
+
+def repeats_with_consent(running: Restore, request: RestoreBackup) -> bool:
+    """Whether the request is for the same topics as the running restore, and accepts gaps."""
+    names = (request.topic, request.new_name or request.topic)
+    return request.allows_partial and names == (running.topic, running.new_name)
 
 
 def add_missing(image: Image, saved: Image) -> Iterator[Command]:

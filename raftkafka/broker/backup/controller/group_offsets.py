@@ -14,6 +14,7 @@ from contextlib import aclosing
 from typing import Final, NamedTuple
 
 from raftkafka.broker.backup.controller.leader_requests import ask
+from raftkafka.broker.backup.controller.restore_gaps import REMEDY
 from raftkafka.broker.backup.downloads import downloaded
 from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.controller.context import ControllerContext
@@ -66,7 +67,7 @@ async def read_positions(
         key = TopicIdPartition(offsets_topic.topic_id, partition.index)
         groups, gaps = await _replay(reader, prefix, point, key)
         if gaps and not skips_damage:
-            raise BadObjectError(f"{gaps[0]}; it has offsets of groups, and a restore with --partial does without them")
+            raise BadObjectError(f"{gaps[0]}; it has offsets of groups; {REMEDY}")
         is_whole = point.trails[key].is_whole and not gaps
         found.parts.extend(await in_slices(_positions_of_groups, groups, point, new_ids, is_whole=is_whole))
         found.gaps.extend(gaps)

@@ -3,7 +3,7 @@
 1. Create its topics, closed to clients.
 2. Give the group coordinators the saved offsets of the groups, and then let consumers fetch them.
 3. Have the leaders fill the logs from the backup.
-4. Add the missing users, ACLs and configs, and open all topics together.
+4. Add the missing users, ACLs and configs, raise the limits of retention that would delete records, and open all topics.
 
 Layer 3, on the controller. Each step may be repeated, so a new controller, and every retry, begins at the first one.
 Invariant: no client reads or writes a topic before its records, its groups' offsets and the ACLs are in place.
@@ -12,21 +12,25 @@ Invariant: no client reads or writes a topic before its records, its groups' off
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Mapping
+from asyncio.tasks import sleep
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple
 
+from raftkafka.broker.backup.controller import restore_gaps, restore_retention
 from raftkafka.broker.backup.controller.group_offsets import SavedPositions, read_positions, send_positions
 from raftkafka.broker.backup.controller.point_choice import NAMES_MAX
 from raftkafka.broker.backup.controller.restore_fill import Fills
-from raftkafka.broker.backup.controller.restore_start import create_missing_topics, point_of
+from raftkafka.broker.backup.controller.restore_gaps import PROBLEM
+from raftkafka.broker.backup.controller.restore_retention import Raised
+from raftkafka.broker.backup.controller.restore_start import create_missing_topics, point_of, targets_of
+from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.backup.sources import BackupSources
 from raftkafka.broker.controller.context import ControllerContext, Plan
 from raftkafka.broker.jobs import runner
-from raftkafka.broker.jobs.problems import ProblemKey, node_problems
-from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.commands import SetRestore
+from raftkafka.metadata.commands import AlterTopicConfigs, Command, NoteTime, SetRestore
 from raftkafka.metadata.decide import restores, restoring_topics
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.backup import DescribedRestore
@@ -42,10 +46,10 @@ from raftkafka.storage.backup.points import Point
 
 _log = logging.getLogger("raftkafka.backup")
 
-PROBLEM: Final = ProblemKey(TaskKind.RESTORE)
 RETRIES: Final = Backoff(first_s=0.2, max_s=2.0)
 CREATION_PAUSE_S: Final = 0.1
 """The pause after each decision that creates topics."""
+_GAPS_NOTE: Final = "records that are missing, because their objects are lost or damaged"
 
 
 class _Targets(NamedTuple):
@@ -112,7 +116,14 @@ class Restorer:
         if not self._is_last_step_failing:
             runner.succeeded()  # Whatever an earlier attempt has met in these steps is over.
 
-        fills = Fills(self._context, reader, prefix=prefix, point=point, saved_partitions=targets.saved_partitions)
+        fills = Fills(
+            self._context,
+            reader,
+            prefix=prefix,
+            point=point,
+            saved_partitions=targets.saved_partitions,
+            accepts_gaps=accepts_gaps,
+        )
         self._fills = fills
         while not await fills.step(self.restore.restore_id):
             self._report_problem_of(fills)
@@ -121,8 +132,8 @@ class Restorer:
 
         report = _final_report(self.restore.report, point, positions, refused_groups=refused)
         try:
-            await self._finish(point.image, fills, report)
-        except ApiError:
+            await self._finish(reader, prefix, point, fills, report)
+        except (ApiError, StoreError):
             self._is_last_step_failing = True
             raise
 
@@ -146,13 +157,37 @@ class Restorer:
         elif self._problems.get(PROBLEM) is not None and not self._is_last_step_failing:
             runner.succeeded()
 
-    async def _finish(self, saved: Image, fills: Fills, report: RestoreReport) -> None:
+    async def _finish(
+        self, reader: BackupReader, prefix: str, point: Point, fills: Fills, report: RestoreReport
+    ) -> None:
+        targets = await in_slices(targets_of, self._context, point.image, self.restore)
+        gaps = await in_slices(_gaps_in, self._context.store.image, [each.name for each in targets])
+        fixed = restores.requested_configs(self.restore)
+        times = await restore_retention.read_first_times(
+            reader, prefix, point, targets, fixed=fixed, has_gaps=bool(gaps)
+        )
+        # Each entry of the metadata is dated by the controller's clock, and that time never goes back.
+        await self._commit(lambda image: [NoteTime(time_ms=image.time_ms)])
+        now_ms = self._context.store.image.time_ms
+        raised = await in_slices(restore_retention.raised_limits, point, targets, times, fixed=fixed, now_ms=now_ms)
+        report = replace(report, notes=(*report.notes, *await in_slices(restore_retention.notes_on, raised)))
+        if gaps:
+            report = replace(report, is_complete=False, notes=(*report.notes, f"{_GAPS_NOTE}: {gaps}"))
+
         if not self.restore.topic:
-            await self._commit(lambda image: restores.add_missing(image, saved))
+            await self._commit(lambda image: restores.add_missing(image, point.image))
         done = replace(self.restore, state=RestoreState.DONE, sealed_source=b"", report=report)
-        # The metadata refuses to end a restore while any of its topics is closed.
-        await self._commit(lambda image: [*restores.open_topics(image, saved, fills.logs), SetRestore(restore=done)])
+
+        def open_topics(image: Image) -> list[Command]:
+            opening = restores.open_topics(image, point.image, fills.logs)
+            # The metadata refuses to end a restore while any of its topics is closed.
+            return [*_raise_limits(image, raised), *opening, SetRestore(restore=done)]
+
+        await self._commit(open_topics)
         if self._context.store.image.backup.restore == done:
+            for each in raised[restore_retention.TOPICS_NAMED_MAX :]:
+                _log.info("the restore has raised the retention of %s", each.text())
+                await sleep(0)
             _log.info("the restore is done: %d topics, %d bytes", report.topics, report.size_bytes)
 
     async def _commit(self, plan: Plan) -> None:
@@ -171,6 +206,21 @@ def _targets_in(image: Image) -> _Targets:
             key = TopicIdPartition(topic.topic_id, partition.index)
             saved_partitions[key] = TopicIdPartition(saved_id, partition.index)
     return _Targets(new_ids=new_ids, saved_partitions=saved_partitions)
+
+
+def _gaps_in(image: Image, names: Sequence[str]) -> str:
+    """May pause."""
+    return restore_gaps.summary(filter(None, map(image.topic_by_name, names)))
+
+
+def _raise_limits(image: Image, raised: Sequence[Raised]) -> list[Command]:
+    """May pause."""
+    commands: list[Command] = []
+    for each in sliced(raised):
+        topic = image.topic_by_name(each.target.name)
+        if topic is not None and restoring_topics.is_restoring(topic):
+            commands.append(AlterTopicConfigs(topic_id=topic.topic_id, configs=each.limits))
+    return commands
 
 
 def _final_report(

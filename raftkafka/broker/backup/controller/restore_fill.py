@@ -7,14 +7,19 @@ controller sends each leader the next *pieces*, or byte ranges, to download and 
 from __future__ import annotations
 
 import asyncio
+import logging
 from asyncio.tasks import sleep
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import aclosing
+from dataclasses import replace
 from typing import Final, NamedTuple
 
+from raftkafka.broker.backup.controller import restore_gaps, restore_room
 from raftkafka.broker.backup.controller.leader_requests import ask, by_leader, partition_name
+from raftkafka.broker.backup.controller.restore_gaps import Gap
+from raftkafka.broker.backup.controller.restore_room import Room
 from raftkafka.broker.backup.downloads import AHEAD_BYTES
-from raftkafka.broker.backup.reader import BackupReader
+from raftkafka.broker.backup.reader import BackupReader, LostListingError
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.turns import in_slices
@@ -27,6 +32,8 @@ from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import BadObjectError, StoreError
 from raftkafka.ports.peer import FILLS
 from raftkafka.storage.backup.points import Point
+
+_log = logging.getLogger("raftkafka.backup")
 
 STEP_BYTES: Final = 512 << 20
 """About the most that one request asks a leader to download."""
@@ -46,7 +53,10 @@ class FillFailure(NamedTuple):
 
 
 class Fills:
-    """The progress of all partitions of a restore. The caller repeats `step` until it returns True."""
+    """The progress of all partitions of a restore. The caller repeats `step` until it returns True.
+
+    With `accepts_gaps`, the records of missing and damaged objects are left out.
+    """
 
     def __init__(
         self,
@@ -56,6 +66,7 @@ class Fills:
         prefix: str,
         point: Point,
         saved_partitions: Mapping[TopicIdPartition, TopicIdPartition],
+        accepts_gaps: bool,
     ) -> None:
         self._context = context
         self._reader = reader
@@ -69,6 +80,11 @@ class Fills:
         """The last known end of each log. It outlasts a report of a failure, which has none."""
         self._copied_bytes: dict[TopicIdPartition, int] = {}
         self._steps_without_growth = 0
+        self._accepts_gaps = accepts_gaps
+        self._gaps: dict[TopicIdPartition, Gap] = {}
+        """The last gap of each partition that the metadata names."""
+        self._held_up: dict[TopicIdPartition, str] = {}
+        """Why a partition has got no piece in this step."""
 
     async def step(self, restore_id: str) -> bool:
         """Send one request to each leader of an unfinished log. True if there was none."""
@@ -78,7 +94,11 @@ class Fills:
         # Partitions that fail come last, so that they do not crowd the others out of the requests.
         unfinished.sort(key=self._has_failed)
         leaders = await in_slices(by_leader, image, unfinished)
-        await asyncio.gather(*[self._ask(restore_id, node_id, keys) for node_id, keys in leaders.items()])
+        room = await restore_room.measure(self._context, unfinished)
+        self._held_up = {}
+        await asyncio.gather(*[self._ask(restore_id, node_id, keys, room) for node_id, keys in leaders.items()])
+        if self._accepts_gaps:
+            await self._find_gaps([key for key, log in self.logs.items() if log.is_damaged])
 
         # This pause does not count as idle: logs that stand still for long must raise the runner's alarm.
         if unfinished and self._ends == ends_before:
@@ -104,7 +124,35 @@ class Fills:
         name = partition_name(self._context.store.image, key)
         if not cause.startswith(f"{name} "):
             cause = f"{name}: {cause}"
+        if is_damaged and not self._accepts_gaps:
+            cause = f"{cause}; {restore_gaps.REMEDY}"
         return FillFailure(cause=cause, is_damaged=is_damaged)
+
+    async def _find_gaps(self, damaged: Sequence[TopicIdPartition]) -> None:
+        """Record the gaps at which these partitions stand, so that the next step skips them. Raises ApiError, StoreError."""
+        found = {}
+        for key in damaged:
+            saved_key = self._saved_partitions[key]
+            trail = self._point.trails[saved_key]
+            gap = await restore_gaps.gap_at(self._reader, self._prefix, saved_key, trail, self._next_offset(key))
+            runner.progressed()
+            if gap is not None:
+                found[key] = gap
+        if not found:
+            return
+        # A store that is unmounted or emptied has lost nothing in particular. It lacks the restore point too.
+        await self._reader.get(self._point.id.name(self._prefix), range(1))
+        await self._context.commit(lambda image: restore_gaps.record(image, found))
+        await in_slices(self._take_gaps, found)
+
+    def _take_gaps(self, found: Mapping[TopicIdPartition, Gap]) -> None:
+        """May pause."""
+        image = self._context.store.image
+        for key, gap in sliced(found.items()):
+            self.logs[key] = replace(self.logs[key], problem=None, is_damaged=False)
+            if restore_gaps.is_recorded(image, key, gap) and self._gaps.get(key) != gap:
+                self._gaps[key] = gap
+                _log.warning("the restore leaves out %s: %s", gap.text(partition_name(image, key)), gap.cause)
 
     def _unfinished(self, image: Image) -> list[TopicIdPartition]:
         """May pause."""
@@ -119,8 +167,8 @@ class Fills:
     def _has_failed(self, key: TopicIdPartition) -> bool:
         return key in self.logs and self.logs[key].problem is not None
 
-    async def _ask(self, restore_id: str, node_id: NodeId, keys: Sequence[TopicIdPartition]) -> None:
-        jobs = await self._jobs(keys)
+    async def _ask(self, restore_id: str, node_id: NodeId, keys: Sequence[TopicIdPartition], room: Room) -> None:
+        jobs = await self._jobs(keys, room)
         request = FillLogs(
             broker_id=self._context.live.file.node_id,
             restore_id=restore_id,
@@ -141,6 +189,8 @@ class Fills:
         """May pause."""
         for key, log in sliced(reports):
             self.logs[key] = log
+            if log.problem is None and key in self._held_up:
+                self.logs[key] = replace(log, problem=self._held_up[key])
             if log.end < 0:
                 continue
             if log.is_done or log.end != self._ends.get(key):
@@ -149,14 +199,14 @@ class Fills:
             self._ends[key] = log.end
             self._copied_bytes[key] = trail.size_from(0) - trail.size_from(log.end)
 
-    async def _jobs(self, keys: Sequence[TopicIdPartition]) -> dict[TopicIdPartition, FillJob]:
+    async def _jobs(self, keys: Sequence[TopicIdPartition], room: Room) -> dict[TopicIdPartition, FillJob]:
         """The jobs for as many of one leader's partitions as fit into a request. Each gets an equal share of the bytes."""
         jobs: dict[TopicIdPartition, FillJob] = {}
         size_bytes = 0
         piece_count = 0
         for key in keys:
             try:
-                job = await self._job(key, budget_bytes=STEP_BYTES // len(keys))
+                job = await self._job(key, room, budget_bytes=STEP_BYTES // len(keys))
             except StoreError as error:
                 self.logs[key] = FilledLog(problem=str(error), is_damaged=isinstance(error, BadObjectError))
             else:
@@ -168,21 +218,30 @@ class Fills:
             await sleep(0)
         return jobs
 
-    async def _job(self, key: TopicIdPartition, *, budget_bytes: int) -> FillJob:
-        """The pieces that follow the log's last known end. Raises StoreError, because a tiered partition's index is read."""
-        saved_key = self._saved_partitions[key]
-        trail = self._point.trails[saved_key]
+    def _next_offset(self, key: TopicIdPartition) -> Offset:
+        """The first offset that the log lacks, as far as the controller knows."""
+        trail = self._point.trails[self._saved_partitions[key]]
         # The markers that a restore appends may put the log's end beyond the saved one.
-        offset = Offset(max(trail.start, min(self._ends.get(key, 0), trail.saved_end)))
+        return Offset(max(trail.start, min(self._ends.get(key, 0), trail.saved_end)))
+
+    async def _job(self, key: TopicIdPartition, room: Room, *, budget_bytes: int) -> FillJob:
+        """The pieces that follow the log's last known end. Raises StoreError, because a tiered partition's index is read."""
+        trail = self._point.trails[self._saved_partitions[key]]
+        offset = self._next_offset(key)
+        gap = self._gaps.get(key)
         pieces: list[Piece] = []
-        is_last = True
-        async with aclosing(self._reader.pieces(self._prefix, saved_key, trail, offset)) as remaining:
-            async for piece in remaining:
-                if budget_bytes <= 0 or len(pieces) >= STEP_PIECES:
-                    is_last = False
-                    break
-                pieces.append(piece)
-                budget_bytes -= piece.size
+        is_last = False
+        if gap is not None and gap.start <= offset < gap.end:
+            # A leader of an earlier release downloads even a piece without bytes, so it names an object that exists.
+            name = self._point.id.name(self._prefix)
+            pieces.append(Piece(name=name, position=0, size=0, crc=0, start=gap.start, end=gap.end))
+        else:
+            try:
+                is_last = await self._add_pieces(pieces, key, room, budget_bytes=budget_bytes)
+            except LostListingError:
+                # It counts only once the log is known to end where the lost listing begins.
+                if not pieces and key in self._ends:
+                    raise
         return FillJob(
             topic_id=key.topic_id,
             partition=key.partition,
@@ -193,3 +252,21 @@ class Fills:
             pieces=tuple(pieces),
             is_last=is_last,
         )
+
+    async def _add_pieces(self, pieces: list[Piece], key: TopicIdPartition, room: Room, *, budget_bytes: int) -> bool:
+        """Add the next pieces, as far as the budget and the disks allow. True if no other follows. Raises StoreError."""
+        saved_key = self._saved_partitions[key]
+        trail = self._point.trails[saved_key]
+        async with aclosing(self._reader.pieces(self._prefix, saved_key, trail, self._next_offset(key))) as remaining:
+            async for piece in remaining:
+                if budget_bytes <= 0 or len(pieces) >= STEP_PIECES:
+                    return False
+                why_not = room.why_not(key, piece.size)
+                if why_not is not None:
+                    if not pieces:
+                        self._held_up[key] = why_not
+                    return False
+                room.take(key, piece.size)
+                pieces.append(piece)
+                budget_bytes -= piece.size
+        return True

@@ -12,7 +12,7 @@ from raftkafka.broker.backup.controller.point_choice import NAMES_MAX
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.metadata.decide.mirror_replicas import broker_count, fewest_replicas
 from raftkafka.metadata.decide.restored_configs import cluster_configs
-from raftkafka.metadata.decide.restores import restorable
+from raftkafka.metadata.decide.restores import config_notes, restorable
 from raftkafka.metadata.decide.tiered_configs import why_not_tiered
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.api.backup import RestoreBackup
@@ -50,7 +50,7 @@ def on_topics(context: ControllerContext, point: Point, topics: Sequence[Topic])
 
 def on_request(image: Image, request: RestoreBackup) -> list[str]:
     """What a new name and the operator's configs change."""
-    notes = notes_of({"configs that replace the saved ones": [f"{key}={value}" for key, value in request.configs]})
+    notes = config_notes(request)
     if request.new_name not in ("", request.topic) and image.acls:
         notes += _on_readers(image, request.topic, request.new_name)
     return notes

@@ -6,24 +6,26 @@ controller.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker.backup.controller import restore_forecast
+from raftkafka.broker.backup.controller import restore_forecast, restore_gaps, restore_retention
 from raftkafka.broker.backup.controller.restore_forecast import Target
 from raftkafka.broker.backup.controller.restore_plan import RestorePlan, plan_restore
 from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.backup.sources import BackupSources
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.apply import apply_all
 from raftkafka.metadata.commands import Command, SetRestore
 from raftkafka.metadata.decide import restored_configs, restores, restoring_topics
 from raftkafka.metadata.decide.mirror_replicas import broker_count, fewest_replicas
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.backup import RestoreBackup, RestoreBackupResponse
-from raftkafka.model.backup import Restore, RestoreReport
+from raftkafka.model.backup import Restore
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import RaftIndex
 from raftkafka.model.slices import sliced
 from raftkafka.storage.backup import names
 from raftkafka.storage.backup.names import PointId
@@ -59,29 +61,37 @@ def _recorded(image: Image, request: RestoreBackup) -> Restore | None:
 
 
 async def _begin(context: ControllerContext, sources: BackupSources, request: RestoreBackup, now_ms: int) -> Restore:
-    await in_slices(restores.check, context.store.image, request)
+    replaced = _stuck_restore(context.store.image, request)
+    _, image_before = await in_slices(_without, context.store.image, replaced)
+    await in_slices(restores.check, image_before, request)
     async with sources.opened(request.source) as reader:
         plan = await plan_restore(context, reader, request, now_ms=now_ms)
-        report = await _with_forecast(context, reader, plan, request, now_ms)
+        restore = Restore(
+            restore_id=request.restore_id,
+            point=plan.point.id.name(plan.prefix),
+            sealed_source=sources.sealed(request.source),
+            topic=request.topic,
+            new_name=request.new_name or request.topic,
+            report=plan.report,
+        )
+        notes = await _forecast(context, reader, plan, restore, is_plan=request.is_plan, now_ms=now_ms)
+    if replaced is not None and request.is_plan:
+        notes.append("this restore replaces the one that cannot go on, and copies everything again")
+    report = replace(plan.report, notes=(*plan.report.notes, *notes))
     if request.allows_partial and not request.is_plan:
-        # The restore may leave out damaged offsets of groups, so only its end shows whether it is complete.
+        # The restore may leave out what damaged objects have, so only its end shows whether it is complete.
         report = replace(report, is_complete=False)
-    restore = Restore(
-        restore_id=request.restore_id,
-        point=plan.point.id.name(plan.prefix),
-        sealed_source=sources.sealed(request.source),
-        topic=request.topic,
-        new_name=request.new_name or request.topic,
-        report=report,
-    )
+    restore = replace(restore, report=report)
 
     def decide(image: Image) -> list[Command]:
         # The metadata may have changed while the store was being read.
         if _recorded(image, request) is not None:
             return []
+        # In one decision, so that no client can take the name of a topic in between.
+        cancellation, image = _without(image, replaced)
         restores.check(image, request)
-        creations = create_missing_topics(context, image, plan.point.image, restore, overrides=dict(request.configs))
-        return [SetRestore(restore=restore), *creations]
+        creations = create_missing_topics(context, image, plan.point.image, restore)
+        return [*cancellation, SetRestore(restore=restore), *creations]
 
     if request.is_plan:
         await in_slices(decide, context.store.image)  # It raises what the real restore would.
@@ -92,42 +102,58 @@ async def _begin(context: ControllerContext, sources: BackupSources, request: Re
     return restore
 
 
-async def _with_forecast(
-    context: ControllerContext, reader: BackupReader, plan: RestorePlan, request: RestoreBackup, now_ms: int
-) -> RestoreReport:
-    """The plan's report, with the notes on retention and disks. Raises ApiError."""
-    # The metadata does not keep the request's configs, so they reach only the topics of the first decision.
-    if request.configs and plan.report.topics > TOPICS_AT_ONCE:
-        text = (
-            f"--config applies to at most {TOPICS_AT_ONCE} topics; raise this cluster's log.retention.ms instead, which "
-            "covers the topics without a retention of their own, or restore each topic with --topic"
-        )
-        raise ApiError(ErrorCode.INVALID_REQUEST, text)
-    targets = await in_slices(_targets, context, plan.point.image, request)
-    notes = await in_slices(restore_forecast.emptied_notes, plan.point, targets, now_ms=now_ms)
+def _stuck_restore(image: Image, request: RestoreBackup) -> Restore | None:
+    """The running restore, if it waits for the consent that this request gives."""
+    running = image.backup.running
+    if running is not None and restores.repeats_with_consent(running, request) and restore_gaps.awaits_consent():
+        return running
+    return None
+
+
+def _without(image: Image, replaced: Restore | None) -> tuple[Sequence[Command], Image]:
+    """The commands that cancel `replaced` if it is still running, and the image after them. May pause."""
+    if replaced is None or image.backup.running != replaced:
+        return (), image
+    cancellation = restores.cancel(image, replaced.restore_id)
+    # These commands do not depend on their index in the log.
+    return cancellation, apply_all(image, RaftIndex(0), cancellation).image
+
+
+async def _forecast(
+    context: ControllerContext, reader: BackupReader, plan: RestorePlan, restore: Restore, *, is_plan: bool, now_ms: int
+) -> list[str]:
+    """The notes on retention and disks. Raises ApiError."""
+    targets = await in_slices(targets_of, context, plan.point.image, restore)
+    fixed = restores.requested_configs(restore)
+    notes = await in_slices(restore_retention.emptied_notes, plan.point, targets, fixed=fixed, now_ms=now_ms)
     # These ask the store and the brokers, and matter only while the operator can still decide.
-    if request.is_plan:
-        notes += await restore_forecast.expiry_notes(reader, plan, targets, now_ms=now_ms)
-        notes += await restore_forecast.room_notes(context, plan.point, targets)
-    return replace(plan.report, notes=(*plan.report.notes, *notes))
+    if is_plan:
+        notes += await restore_retention.plan_notes(
+            reader, plan.prefix, plan.point, targets, fixed=fixed, now_ms=now_ms
+        )
+        # The topics of a restore that is replaced still take up the space that they will free.
+        if context.store.image.backup.running is None:
+            notes += await restore_forecast.room_notes(context, plan.point, targets)
+    return notes
 
 
-def _targets(context: ControllerContext, saved: Image, request: RestoreBackup) -> list[Target]:
-    """May pause, and raises ApiError."""
+def targets_of(context: ControllerContext, saved: Image, restore: Restore) -> list[Target]:
+    """What the restore's topics will be in this cluster. May pause, and raises ApiError."""
     image = context.store.image
     settings = context.live.file
-    is_whole_cluster = not request.topic
+    is_whole_cluster = not restore.topic
+    overrides = restores.overrides_of(restore)
     defaults = restored_configs.defaults_afterwards(image, settings, saved, is_whole_cluster=is_whole_cluster)
     inherited = restored_configs.inherited(image, settings, saved, is_whole_cluster=is_whole_cluster)
     replicas_min = _replicas_min(context, image, is_whole_cluster=is_whole_cluster)
     targets = []
-    for topic in sliced(restores.restorable(saved, request.topic)):
-        name = request.new_name or topic.name
+    for topic in sliced(restores.restorable(saved, restore.topic)):
+        name = restore.new_name or topic.name
         configs = restored_configs.configs_for(
-            image, settings, name, {**inherited, **topic.configs}, overrides=dict(request.configs)
+            image, settings, name, {**inherited, **topic.configs}, overrides=overrides
         )
         replicas = max(fewest_replicas(topic), replicas_min)
-        targets.append(Target(saved=topic, configs={**defaults, **configs}, replicas=replicas))
+        targets.append(Target(saved=topic, name=name, configs={**defaults, **configs}, replicas=replicas))
     return targets
 
 
@@ -139,12 +165,7 @@ def _replicas_min(context: ControllerContext, image: Image, *, is_whole_cluster:
 
 
 def create_missing_topics(
-    context: ControllerContext,
-    image: Image,
-    saved: Image,
-    restore: Restore,
-    *,
-    overrides: Mapping[str, str] | None = None,
+    context: ControllerContext, image: Image, saved: Image, restore: Restore
 ) -> Iterator[Command]:
     """The commands for the first of the restore's topics that `image` lacks. `saved` is the restore point's metadata.
 
@@ -154,6 +175,7 @@ def create_missing_topics(
     is_whole_cluster = not restore.topic
     replicas_min = _replicas_min(context, image, is_whole_cluster=is_whole_cluster)
     inherited = restored_configs.inherited(image, settings, saved, is_whole_cluster=is_whole_cluster)
+    overrides = restores.overrides_of(restore)
 
     created = 0
     for topic in sliced(restores.restorable(saved, restore.topic)):

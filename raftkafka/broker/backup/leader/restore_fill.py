@@ -35,11 +35,20 @@ FOLLOWERS_S: Final = 20.0
 async def fill_logs(services: Services, reader: BackupReader, request: FillLogs) -> FillLogsResponse:
     """Take one step, and report how far each of the request's logs is."""
     fills = await in_slices(lambda: [LogFill(job, services) for job in sliced(request.jobs)])
+    await in_slices(_skip_gaps, fills)
     await _append_pieces(reader, fills)
     complete = [each for each in fills if each.has_all_batches]
     closed = await _close_logs(services, complete, committing=set(request.committing))
     logs = await in_slices(lambda: [each.outcome(is_closed=each in closed) for each in sliced(fills)])
     return FillLogsResponse(logs=tuple(logs))
+
+
+def _skip_gaps(fills: Sequence[LogFill]) -> None:
+    """A piece without bytes stands for offsets that the backup has lost. It is the only one of its job. May pause."""
+    for fill in sliced(fills):
+        if fill.missing and not fill.missing[0].size:
+            with fill.noting_failure():
+                fill.skip(fill.missing[0])
 
 
 async def _append_pieces(reader: BackupReader, fills: Sequence[LogFill]) -> None:

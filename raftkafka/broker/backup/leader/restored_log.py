@@ -102,6 +102,19 @@ class LogFill:
                 self._append_run(run)
         self.missing.remove(piece)
 
+    def skip(self, gap: Piece) -> None:
+        """Move the log's end past offsets that the backup has lost. May pause.
+
+        The marker of an open transaction may be among them. Its producer's next marker would then decide it, and could
+        commit aborted records. So it is aborted here, as far as the gap has offsets for markers.
+        """
+        for producer_id in sliced(self.partition.log.producers.open_producers()):
+            if self.partition.log.log_end_offset < gap.end:
+                self.partition.end_copied(producer_id, self._clock.now_ms(), commits=False)
+        if self.partition.log.log_end_offset < gap.end:
+            self._append_run(copying.filler(gap.end - 1, self._leader_epoch))
+        self.missing.remove(gap)
+
     def _wanted_batches(self, piece: Piece, records: memoryview) -> memoryview:
         """The piece without the batches that the log has already, and those outside the job's range. May pause."""
         offset = max(self.job.start, self.partition.log.log_end_offset)

@@ -22,8 +22,9 @@ def save(context):
 
 
 def fill(context):
-    fills = Fills(context, Mock(), prefix="", point=SimpleNamespace(committing=()), saved_partitions={})
-    return fills._ask("id", 2, [])
+    point = SimpleNamespace(committing=())
+    fills = Fills(context, Mock(), prefix="", point=point, saved_partitions={}, accepts_gaps=False)
+    return fills._ask("id", 2, [], Mock())
 
 
 @pytest.mark.parametrize(("step", "response"), [(save, SaveLogsResponse()), (fill, FillLogsResponse(logs=()))])

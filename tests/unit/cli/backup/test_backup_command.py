@@ -13,8 +13,9 @@ from raftkafka.cli.backup.source import source_of
 from raftkafka.cli.consume.times import Time
 from raftkafka.cli.main import main
 from raftkafka.client.admin import backup_admin
+from raftkafka.metadata.decide.restores import SAVED_VALUE
 from raftkafka.model.api import backup as api
-from raftkafka.model.backup import EMPTIED_NOTE, EXPIRING_NOTE, RestoreReport, RestoreState
+from raftkafka.model.backup import RestoreReport, RestoreState
 from raftkafka.model.errors import ApiError, ErrorCode
 
 PLAN = RestoreReport(cluster_id="c", time_ms=1_700_000_000_123, topics=1, partitions=2, notes=("fewer replicas",))
@@ -100,15 +101,18 @@ def test_only_the_wait_for_a_stuck_restore_fails(controller, capsys, options, co
     assert "the restore cannot go on: x is damaged" in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("note", [EMPTIED_NOTE, EXPIRING_NOTE])
-def test_a_restore_does_not_begin_if_retention_would_delete_its_records(controller, capsys, note):
-    controller.plan = replace(PLAN, notes=(f"{note}: t",))
-    assert main(["backup", "restore", "--dry-run"]) == 0
-    assert main(["backup", "restore"]) == 1
-    assert "--config retention.ms=-1" in capsys.readouterr().err
-    assert all(each.is_plan for each in controller.requests)
+def test_accepted_expiry_sets_the_limits_that_no_config_sets(controller):
+    assert main(["backup", "restore", "--no-wait"]) == 0
+    assert controller.requests[-1].configs == ()
     assert main(["backup", "restore", "--no-wait", "--accept-expiry", "--config", "retention.ms=5"]) == 0
-    assert (controller.requests[-1].is_plan, controller.requests[-1].configs) == (False, (("retention.ms", "5"),))
+    assert dict(controller.requests[-1].configs) == {"retention.ms": "5", "retention.bytes": SAVED_VALUE}
+
+
+def test_a_restore_with_gaps_names_them_when_it_ends(controller, capsys):
+    controller.states = [replace(DONE, report=replace(PLAN, is_complete=False, notes=("t-0 offsets 3 to 5",)))]
+    assert main(["backup", "restore", "--partial"]) == 0
+    out, err = capsys.readouterr()
+    assert ("t-0 offsets 3 to 5" in out, "not complete" in err) == (True, True)
 
 
 @pytest.mark.parametrize(
