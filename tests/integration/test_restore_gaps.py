@@ -11,6 +11,7 @@ from raftkafka.broker.backup.controller.restore_fill import Fills
 from raftkafka.broker.backup.leader import upload as saving
 from raftkafka.client import Admin, ConfigResource, ErrorCode, Producer, ResourceType, TopicPartition
 from raftkafka.model.backup import RestoreState
+from raftkafka.storage.tier.formats import decode_index
 from raftkafka.testing import Cluster
 from tests.support.backups import (
     assert_refused,
@@ -86,13 +87,15 @@ async def test_a_lost_index_costs_one_remote_segment(tmp_path):
         await write(lost, "t", range(40))
         await until_remote(admin, TopicPartition("t", 0), 30)
         await until_saved(admin)
-    objects_in(tmp_path, "*.index")[1].unlink()
+    blocks = {each: decode_index(each.name, each.read_bytes()).blocks for each in objects_in(tmp_path, "*.index")}
+    second = sorted(blocks, key=lambda each: blocks[each][0].start)[1]
+    start, end = blocks[second][0].start, blocks[second][-1].end
+    second.unlink()
 
     async with Cluster() as new, Admin(new.bootstrap) as admin:
         report = await restore(admin, source_in(tmp_path), allows_partial=True)
-        first, last = map(int, report.notes[-1].rpartition("t-0 offsets ")[2].split(" to "))
-        assert 0 < first <= last < 30
-        assert await contents(new, "t") == numbered(0, first) + numbered(last + 1, 40)
+        assert report.notes[-1].endswith(f": t-0 offsets {start} to {end - 1}")
+        assert await contents(new, "t") == numbered(0, start) + numbered(end, 40)
 
 
 async def test_gaps_and_configs_outlast_a_failover_while_a_full_disk_holds_the_restore_up(tmp_path, monkeypatch):

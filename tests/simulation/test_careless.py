@@ -20,7 +20,7 @@ PATHS = {
     "deletions of tiered objects checked",
     "rehearsals beside the original",
     "rehearsals while the original is stopped",
-    "remedy: a restore with --config",
+    "remedy: a restore with --partial",
     "remedy: another leader",
     "remedy: objects put back",
     "remedy: records deleted",

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from raftkafka.broker.backup.controller import restore_plan, restore_start
+from raftkafka.broker.backup.controller import restore_plan, restore_retention
 from raftkafka.broker.backup.controller.expiry import Expiry
 from raftkafka.broker.object_store import service, takeover
 from raftkafka.broker.tiering import stored_copies
@@ -63,12 +63,8 @@ def apply_a_shorter_retention_at_once() -> Bug:
 
 
 def restore_what_expires_at_once() -> Bug:
-    """The plan does not say that retention will empty the topics."""
-
-    async def without_forecast(context: Any, reader: Any, plan: Any, *rest: Any) -> Any:
-        return plan.report
-
-    return _replaced(restore_start, "_with_forecast", lambda original: without_forecast)
+    """A restore raises no limit of retention."""
+    return _replaced(restore_retention, "raised_limits", lambda original: lambda *given, **named: [])
 
 
 def pass_over_partial_points() -> Bug:
