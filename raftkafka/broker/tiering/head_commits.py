@@ -73,6 +73,7 @@ class HeadCommits:
                     raise ApiError(ErrorCode.REQUEST_TIMED_OUT, self._why_not_committed())
                 self._unsent[change] = None
                 self._sender.start()
+                runner.progressed()  # The deadline bounds this wait, and the sender's problem says why it lasts.
                 changed.clear()
                 with suppress(TimeoutError):
                     async with asyncio.timeout(REPEAT_S):

@@ -150,3 +150,14 @@ async def test_refused_commits_show_once_they_last_and_end_with_the_last_commit(
     with pytest.raises(ApiError, match="not the owner"):
         await committing
     assert reported() == []
+
+
+async def test_an_upload_that_waits_for_a_refused_commit_is_no_stall():
+    refusal = AlterTiersResponse(error_code=ErrorCode.KAFKA_STORAGE_ERROR, error_message="not the owner")
+    commits = HeadCommits(node_id=1, channel=Mock(ask=AsyncMock(return_value=refusal)), request_timeout_s=1)
+    partition = Mock(topic_partition=(bytes(16), 0), head=NO_HEAD)
+    upload = background.Single(TaskKind.TIER_UPLOAD, partial(commits.commit, partition, 0, NO_HEAD, lambda _: False))
+    upload.start()
+    await asyncio.sleep(STALL_S + 5)
+    assert [each.key.symptom for each in node_problems().current()] == [Symptom.ERROR]
+    await upload.stop()
