@@ -231,13 +231,15 @@ def restore(
 
     outcome = ask(bootstrap_server, timeout_ms, run)
     if json:
+        # The plan is not shown, and only it says what the choice of the point leaves out.
+        all_notes = tuple(dict.fromkeys([*plan.notes, *outcome.report.notes]))
         as_json(
             {
                 "restore_id": outcome.restore_id,
                 "state": outcome.state,
                 "topic": topic,
                 "new_name": new_name or topic,
-                "report": report.document(outcome.report),
+                "report": report.document(replace(outcome.report, notes=all_notes)),
             }
         )
     elif outcome.state == "done":

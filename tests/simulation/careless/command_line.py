@@ -1,17 +1,24 @@
-"""Runs `rk backup restore` itself against a simulated cluster, so that its options, questions and exit code are the real ones."""
+"""Runs `rk backup restore` itself against a simulated cluster, so that its options, questions and exit code are the real ones.
+
+The command would start an event loop of its own. So it runs in a thread, and hands its call of the cluster to the simulator's
+loop. Only one of the two runs at a time, which keeps a seed's history the same.
+"""
 
 from __future__ import annotations
 
 import io
 import json
-from collections.abc import Awaitable, Callable, Iterator, Sequence
-from contextlib import contextmanager, redirect_stderr, redirect_stdout
+from collections.abc import Awaitable, Callable, Sequence
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from contextlib import redirect_stderr, redirect_stdout
 from typing import Any, NamedTuple
 from unittest.mock import patch
 
 from raftkafka.cli.backup import command
 from raftkafka.client import Admin
 from raftkafka.model.errors import RaftKafkaError
+
+Call = Callable[[Admin], Awaitable[object]]
 
 
 class Ending(NamedTuple):
@@ -21,43 +28,35 @@ class Ending(NamedTuple):
     text: str = ""
 
 
-class _AskedError(Exception):
-    """The command would now start an event loop of its own for this call."""
-
-    def __init__(self, call: Callable[[Admin], Awaitable[object]]) -> None:
-        self.call = call
-
-
-def _interrupt(_servers: str, _timeout_ms: int, call: Callable[[Admin], Awaitable[object]]) -> None:
-    raise _AskedError(call)
-
-
-@contextmanager
-def _captured() -> Iterator[io.TextIOWrapper]:
+async def restore(admin: Admin, arguments: Sequence[str]) -> Ending:
     output = io.TextIOWrapper(io.BytesIO(), encoding="utf-8")
     with redirect_stdout(output), redirect_stderr(io.StringIO()):
-        yield output
-
-
-def _invoke(arguments: Sequence[str], ask: Callable[..., object]) -> int | None:
-    with patch.object(command, "ask", ask):
-        return command.restore.main([*arguments, "--json"], prog_name="rk", standalone_mode=False)
-
-
-async def restore(admin: Admin, arguments: Sequence[str]) -> Ending:
-    """The command runs twice: up to its call of the cluster, and then to its end with the result of that call."""
-    with _captured() as output:
         try:
-            _invoke(arguments, _interrupt)
-            raise AssertionError("the command has not asked the cluster")
-        except _AskedError as asked:
-            call = asked.call
-        try:
-            result = await call(admin)
-            exit_code = _invoke(arguments, lambda *_: result)
+            exit_code = await _run(admin, [*arguments, "--json"])
         except RaftKafkaError as error:
             return Ending(report=None, text=str(error))
-        if exit_code:
-            return Ending(report=None, text=f"it exits with {exit_code}")
-        output.seek(0)
-        return Ending(report=json.loads(output.read())["report"])
+    if exit_code:
+        return Ending(report=None, text=f"it exits with {exit_code}")
+    output.seek(0)
+    return Ending(report=json.loads(output.read())["report"])
+
+
+async def _run(admin: Admin, arguments: Sequence[str]) -> int | None:
+    asked: Future[Call] = Future()
+    answered: Future[object] = Future()
+
+    def ask(_servers: str, _timeout_ms: int, call: Call) -> object:
+        asked.set_result(call)
+        return answered.result()
+
+    with patch.object(command, "ask", ask), ThreadPoolExecutor(1) as thread:
+        ended = thread.submit(command.restore.main, arguments, prog_name="rk", standalone_mode=False)
+        wait([asked, ended], return_when=FIRST_COMPLETED)
+        if asked.done():
+            try:
+                answered.set_result(await asked.result()(admin))
+            except RaftKafkaError as error:
+                answered.set_exception(error)
+            finally:
+                answered.cancel()  # It has no result yet only if this task ends early.
+        return ended.result()

@@ -152,6 +152,14 @@ def choose_point(ids: Sequence[PointId], at_ms: int, *, allows_partial: bool = F
     return max(early_enough, key=lambda each: (each.time_ms, each.number))
 
 
+def is_next_time_doubtful(ids: Sequence[PointId], chosen: PointId) -> bool:
+    """Whether a wrong clock may have dated the restore point after `chosen`, so that it could be early enough too."""
+    times_ms = [each.time_ms for each in ids if each.number > chosen.number]
+    if not times_ms:
+        return False
+    return times_ms[0] < chosen.time_ms or times_ms[0] > min(times_ms)
+
+
 def time_of(point_id: PointId) -> str:
     """A restore point's time in UTC, in the form that `--at` accepts."""
     return _time_text(point_id.time_ms)

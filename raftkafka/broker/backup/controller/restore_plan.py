@@ -45,6 +45,7 @@ async def plan_restore(
     context: ControllerContext, reader: BackupReader, request: RestoreBackup, *, now_ms: int
 ) -> RestorePlan:
     """Raises StoreError, or ApiError with one line for the operator."""
+    image_before = context.store.image  # The listing has every restore point that this image knows of.
     backups = await point_choice.find_backups(reader, request.source.cluster)
     point_choice.refuse_future(backups, request.at_ms, now_ms=now_ms)
     if request.topic and len(backups) > 1:
@@ -53,6 +54,8 @@ async def plan_restore(
     point, notes = await _find_point(context, reader, backup, request)
     if not request.allows_partial:
         notes += await _compare_with_partial(context, reader, backup, point, request)
+    notes += await _compare_across_clocks(reader, backup, point, request)
+    notes += _compare_with_own_backup(image_before, backup, point.id, request.at_ms)
 
     # A new cluster soon has a backup of its own, also in a store that lacks the one which is meant.
     is_named = request.source.cluster == backup.prefix
@@ -119,6 +122,35 @@ async def _compare_with_partial(
         text += f", and --at {time_of(complete.id)} takes the last complete point without them"
         raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, text)
     return [text]
+
+
+async def _compare_across_clocks(
+    reader: BackupReader, backup: Catalog, chosen: Point, request: RestoreBackup
+) -> list[str]:
+    """The note on later restore points that may be from before `--at`, although their times do not select them."""
+    if request.at_ms < 0 or not point_choice.is_next_time_doubtful(backup.ids, chosen.id):
+        return []
+    text = "a clock has jumped, so later points may have earlier records"
+    advice = "rk backup list --all shows their times"
+    try:
+        later = await reader.point(backup.prefix, backup.newest_readable.id)
+    except BadObjectError:
+        return [f"{text}; {advice}"]
+    ahead = await in_slices(_topics_with_more, later, chosen, request.topic)
+    if not ahead:
+        return []
+    return [f"{text} of {some(ahead, NAMES_MAX)}; {advice}"]
+
+
+def _compare_with_own_backup(image: Image, backup: Catalog, chosen: PointId, at_ms: int) -> list[str]:
+    """The note on a store that lacks the newest restore point of this cluster, as an outdated copy does."""
+    saved = image.backup.saved
+    last = backup.ids[-1]
+    if backup.prefix != image.claim.prefix or not saved.point or saved.number <= last.number:
+        return []
+    if at_ms >= 0 and chosen != last:
+        return []  # The lost restore points are later than one that is too late already.
+    return [f"this cluster has saved points after {time_of(last)} that the store lacks; it may be an outdated copy"]
 
 
 def _topics_with_more(newer: Point, older: Point, name: str) -> list[str]:
