@@ -12,6 +12,7 @@ pytestmark = pytest.mark.timeout(1_200)  # several seeds, on a machine that may 
 
 PATHS = {
     *mistakes.NAMES,
+    mistakes.LATE,
     "clocks set back",
     "clocks set forward",
     "copies that take over",
@@ -24,6 +25,7 @@ PATHS = {
     "remedy: another leader",
     "remedy: objects put back",
     "remedy: records deleted",
+    "remedy: takeover with a waiver",
     "remedy: takeover with adopt",
     "remedy: takeover with keep",
     "remedy: the retention raised",
@@ -33,6 +35,7 @@ PATHS = {
     "restores of everything that succeed",
     "restores that ask",
     "restores that fail",
+    "restores that name what they lack",
 }
 
 

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final
 
+from raftkafka.client import TopicPartition
 from tests.simulation.careless import second_cluster
 from tests.simulation.careless.last_copy import LastCopy
 from tests.simulation.careless.remedies import Remedies
@@ -19,6 +20,8 @@ MISTYPED: Final = "mistyped_retention"
 FOREIGN: Final = "foreign_store"
 REHEARSAL: Final = "rehearsal"
 SUCCESSOR: Final = "successor"
+LATE: Final = "late_restore"
+"""It is made at the end of a run, besides those of NAMES."""
 NAMES: Final = (
     MISTYPED,
     "empty_store",
@@ -27,6 +30,7 @@ NAMES: Final = (
     "partly_emptied_store",
     "older_store",
     "unshared_store",
+    "unnoticed",
     REHEARSAL,
     SUCCESSOR,
     "clock_jump",
@@ -85,8 +89,17 @@ class Mistakes:
         await site.restart(site.nodes, store)
 
     async def _unshared_store(self) -> None:
+        """The node leads partitions again after its restart, as it would within minutes."""
         site = self._site
-        await site.restart([self._random.choice(site.nodes)], site.new_store())
+        node = self._random.choice(site.nodes)
+        await site.restart([node], site.new_store())
+        await asyncio.sleep(0.5)
+        await site.make_leader(node, TopicPartition(self._random.choice([ARCHIVE, ORDERS]), 0))
+
+    async def _unnoticed(self) -> None:
+        """The operator never looks at the problems of an unshared store."""
+        await self._unshared_store()
+        await asyncio.sleep(self._random.uniform(2.0, 5.0))
 
     async def _emptied_store(self) -> None:
         await self._replace_objects({})
@@ -101,7 +114,8 @@ class Mistakes:
     async def _older_store(self) -> None:
         """The older copy gets another URL, or overwrites the store."""
         site = self._site
-        if self._random.random() < 0.5:
+        await asyncio.sleep(1.5)  # Meanwhile the disks give up records that the copy lacks.
+        if self._random.random() < 0.6:
             await site.restart(site.nodes, site.new_store(self.older))
         else:
             await self._replace_objects(dict(self.older))
@@ -174,7 +188,7 @@ class Mistakes:
     async def _clock_jump(self) -> None:
         site, random = self._site, self._random
         nodes = random.choice([site.nodes, site.nodes, [random.choice(site.nodes)]])
-        jump_ms = random.choice([-DAY_MS, -5_000, 5_000, DAY_MS, 10 * DAY_MS])
+        jump_ms = random.choice([-DAY_MS, -600_000, -5_000, 5_000, DAY_MS, 10 * DAY_MS])
         site.did("clocks set forward" if jump_ms > 0 else "clocks set back", f"by {jump_ms} ms on {len(nodes)}")
         for node in nodes:
             node.clock.jumped_ms = jump_ms

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import Any
 
-from raftkafka.broker.backup.controller import restore_plan, restore_retention
+from raftkafka.broker.backup.controller import restore_gaps, restore_plan, restore_retention
 from raftkafka.broker.backup.controller.expiry import Expiry
-from raftkafka.broker.object_store import service, takeover
+from raftkafka.broker.object_store import takeover
 from raftkafka.broker.tiering import stored_copies
+from raftkafka.model.tiers import Head
 from raftkafka.offline import restoring
 from raftkafka.storage.backup import kept_points
 from tests.simulation.careless import last_copy, restores
-from tests.simulation.careless.mistakes import MISTYPED, REHEARSAL
+from tests.simulation.careless.mistakes import LATE, MISTYPED, REHEARSAL
 from tests.simulation.careless.scenario import SCENARIO
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.mutations import _replaced
@@ -28,19 +27,20 @@ def remove_without_seeing_the_store() -> Bug:
     return _replaced(stored_copies, "search", lambda original: search)
 
 
-@contextmanager
-def take_over_an_older_store() -> Iterator[None]:
-    """Any takeover fits the heads to the store, and does not ask whether the disks have what that lacks."""
+def take_over_an_older_store() -> Bug:
+    """A takeover empties the heads whose objects the store lacks, instead of being refused."""
 
-    async def accept(*given: Any, **named: Any) -> None: ...
+    def emptied(plan: Any) -> Any:
+        head = Head(generation=plan.head.generation + 1, start=plan.head.start, end=plan.head.start)
+        return plan._replace(head=head, is_new=True, gaps=[])
 
     def make(original: Any) -> Any:
-        return lambda objects, owner, image, order, *rest: original(
-            objects, owner, image, order.replace("keep", "adopt"), *rest
-        )
+        async def plan_all(*given: Any, **named: Any) -> list[Any]:
+            return [emptied(each) if each.gaps else each for each in await original(*given, **named)]
 
-    with _replaced(takeover, "_require_local_records", lambda original: accept), _replaced(service, "take_over", make):
-        yield
+        return plan_all
+
+    return _replaced(takeover, "_plan_all", make)
 
 
 def let_a_copy_become_the_owner() -> Bug:
@@ -49,17 +49,17 @@ def let_a_copy_become_the_owner() -> Bug:
 
 
 def expire_points_by_one_clock_reading() -> Bug:
-    """The count of rounds need not confirm an age."""
+    """An age is the difference of two readings of the clock, which nothing has to confirm."""
 
     def make(original: Any) -> Any:
-        return lambda points, **named: original(points, **named | {"interval_ms": 1 << 40})
+        return lambda points, **named: original(points, **named | {"interval_ms": 1 << 40, "ages_ms": None})
 
     return _replaced(kept_points, "expired", make)
 
 
 def apply_a_shorter_retention_at_once() -> Bug:
     """A new controller does not wait before it drops restore points."""
-    return _replaced(Expiry, "take_over", lambda original: lambda *given, **named: None)
+    return _replaced(Expiry, "_held_s", lambda original: lambda self: 0.0)
 
 
 def restore_what_expires_at_once() -> Bug:
@@ -76,14 +76,20 @@ def pass_over_partial_points() -> Bug:
     return _replaced(restore_plan, "_compare_with_partial", lambda original: without_notes)
 
 
+def hide_the_gaps_of_a_restore() -> Bug:
+    """The report of a restore with `--partial` does not name the offsets that it has skipped."""
+    return _replaced(restore_gaps, "summary", lambda original: lambda topics: "")
+
+
 HUNTS = Hunts(
     SCENARIO,
     Hunt(remove_without_seeing_the_store, last_copy.RULE, ("emptied_store",)),
-    Hunt(take_over_an_older_store, last_copy.RULE, ("older_store",)),
+    Hunt(take_over_an_older_store, last_copy.RULE, ("older_store", "empty_store")),
     Hunt(let_a_copy_become_the_owner, "O10", (REHEARSAL,)),
     Hunt(expire_points_by_one_clock_reading, last_copy.RULE, ("clock_jump",)),
     Hunt(apply_a_shorter_retention_at_once, last_copy.RULE, (MISTYPED,)),
-    Hunt(restore_what_expires_at_once, restores.RULE, (MISTYPED,)),
-    Hunt(pass_over_partial_points, restores.RULE, ("unshared_store",)),
+    Hunt(restore_what_expires_at_once, restores.RULE, (LATE,)),
+    Hunt(pass_over_partial_points, restores.RULE, ("unnoticed",)),
+    Hunt(hide_the_gaps_of_a_restore, restores.RULE, ("emptied_store",)),
     seeds_max=60,
 )

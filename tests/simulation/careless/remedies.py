@@ -24,8 +24,9 @@ Advice = tuple[object, ...]
 Remedy = Callable[[], Awaitable[None]]
 
 TAKEOVER: Final = re.compile(r"\b(?:adopt|keep):(?:none|[0-9a-f]{32})\b")
+WAIVER: Final = re.compile(r"needs the waiver ([0-9a-f]+)")
 RIGHT_STORE: Final = re.compile(r"need the same object\.store\.url|set object\.store\.url (?:back|to the store)")
-PUT_BACK: Final = re.compile(r"put it back|copy all objects again")
+PUT_BACK: Final = re.compile(r"put (?:it|the objects) back|copy all objects again")
 DELETE_RECORDS: Final = re.compile(r"rk topic delete-records (\S+) --partition (\d+) --before (\d+)")
 LEAD: Final = re.compile(
     r"segments of (\S+)-(\d+)\).* keeps its records from offset (\d+).*make this replica the leader"
@@ -75,16 +76,25 @@ class Remedies:
                 place = TopicPartition(found[1], int(found[2]))
                 yield ("lead", node.host, found.groups()), partial(self._make_leader, node, place)
             if found := DELETE_RECORDS.search(text):
-                place = TopicPartition(found[1], int(found[2]))
-                yield ("delete", found.groups()), partial(self._delete_records, place, int(found[3]))
+                place, before = TopicPartition(found[1], int(found[2])), int(found[3])
+                if not self._is_kept_by_a_follower(place, before):
+                    yield ("delete", found.groups()), partial(self._delete_records, place, before)
+            if (found := WAIVER.search(text)) and "to be adopted" not in text:
+                mode, _, _ = node.settings.object_store.takeover.partition(":")
+                yield ("waiver", found[1]), partial(self.take_over, f"{mode}:{found[1]}", kind="a waiver")
+
+    def _is_kept_by_a_follower(self, place: TopicPartition, before: int) -> bool:
+        """The advice to delete records excepts this case."""
+        kept = filter(None, [LEAD.search(text) for _, text in self._site.messages()])
+        return any((each[1], int(each[2])) == place and int(each[3]) < before for each in kept)
 
     def strays(self) -> list[SimNode]:
         """The nodes with a wrong store."""
         return [each for each in self._site.nodes if self._site.store_of[each.host] is not self._site.home]
 
-    async def take_over(self, order: str) -> None:
+    async def take_over(self, order: str, kind: str = "") -> None:
         site = self._site
-        site.did(f"remedy: takeover with {order.partition(':')[0]}", order)
+        site.did(f"remedy: takeover with {kind or order.partition(':')[0]}", order)
         await site.restart(site.nodes, takeover=order)
 
     async def connect_right_store(self) -> None:
@@ -102,11 +112,7 @@ class Remedies:
     async def _make_leader(self, node: SimNode, place: TopicPartition) -> None:
         site = self._site
         site.did("remedy: another leader", f"{node.host} for {place}")
-        replicas = sorted(site.world.nodes, key=lambda each: each != node.node_id)
-        with suppress(RaftKafkaError):
-            async with admin_of(site.world, site.new_random()) as admin:
-                await admin.alter_partition_reassignments({place: replicas})
-                await admin.elect_leaders(partitions=[place])
+        await site.make_leader(node, place)
 
     async def _delete_records(self, place: TopicPartition, before: int) -> None:
         site = self._site

@@ -31,10 +31,9 @@ PATIENCE_S: Final = 8.0
 ADVICE: Final = {
     "--partial": re.compile(r"--partial"),
     "--at": re.compile(r"--at \d{4}-[\d\-T:.]+Z"),
-    "--config": re.compile(r"(?:--config \S+=-1 ?)+"),
     "--cluster": re.compile(r"(?<=choose with )--cluster: [0-9a-f]{32}"),
 }
-"""The options that an error may suggest. The operator does not accept a loss with `--accept-expiry`."""
+"""The options that an error may suggest."""
 LACKS_NEWEST: Final = re.compile(r"lack their newest records|has newer records of|may have earlier records of")
 
 
@@ -178,6 +177,6 @@ def _is_named(record: Written, notes: Sequence[str], *, is_newest: bool) -> bool
 
 
 def _gaps(record: Written, notes: Sequence[str]) -> Iterator[range]:
-    pattern = rf"(?:{record.topic}|{NEW_NAME})-{record.index}\D+?(\d+) to (\d+)"
+    pattern = rf"(?:{record.topic}|{NEW_NAME})-{record.index} offsets (\d+) to (\d+)"
     for first, last in re.findall(pattern, "\n".join(notes)):
         yield range(int(first), int(last) + 1)

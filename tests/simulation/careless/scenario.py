@@ -14,7 +14,7 @@ from tests.simulation.backup import scenario as backup
 from tests.simulation.backup.source import within_time
 from tests.simulation.careless import mistakes
 from tests.simulation.careless.last_copy import LastCopy
-from tests.simulation.careless.mistakes import FOREIGN, MISTYPED, REHEARSAL, SUCCESSOR, Mistakes
+from tests.simulation.careless.mistakes import FOREIGN, LATE, MISTYPED, REHEARSAL, SUCCESSOR, Mistakes
 from tests.simulation.careless.restores import Restore
 from tests.simulation.careless.site import ARCHIVE, DAY_MS, DRAFTS, ORDERS, Site
 from tests.simulation.links.sites import admin_of, insist
@@ -44,7 +44,9 @@ class Careless(Feature):
     def __init__(self, run: Run) -> None:
         super().__init__(run)
         random = self.random = self.new_random()
-        allowed = [each for each in run.faults or mistakes.NAMES if each not in run.without]
+        allowed = [each for each in run.faults or mistakes.NAMES if each not in (*run.without, LATE)]
+        is_late = random.random() < 0.15 if run.faults is None else LATE in run.faults
+        self._is_late = is_late and LATE not in run.without
         chosen = random.sample(allowed, min(len(allowed), random.choice([1, 1, 2, 2, 2, 3])))
         # Only a backup that is older than the delete delay is protected from a shorter retention.
         self._names = sorted(chosen, key=lambda each: each != MISTYPED)
@@ -109,7 +111,7 @@ class Careless(Feature):
     async def finish(self) -> None:
         site, random = self._site, self.random
         site.is_writing = False
-        if random.random() < 0.5:
+        if random.random() < 0.6 and not self._is_late:
             await until_none(site.world, lambda: site.controller() is None, "there is no controller")
             store = site.store_of[site.controller().host]
             topic = random.choice([ARCHIVE, ARCHIVE, ORDERS, DRAFTS])
@@ -126,7 +128,9 @@ class Careless(Feature):
         await site.halt(site.nodes, in_order=False)
         store = random.choice([site.home, site.store_of[site.nodes[0].host]])
         site.equip(target, store)
-        target.nodes[1].clock.jumped_ms = random.choice([0, 0, 40 * DAY_MS])
+        if self._is_late:
+            self.world.note_fault(LATE)
+            target.nodes[1].clock.jumped_ms = 40 * DAY_MS
         await form(target)
         return Restore(site, target, store, self._last_copy.given_up)
 

@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from itertools import count
 from random import Random
 from typing import Any, Final, NamedTuple
 
+from raftkafka.client import TopicPartition
 from raftkafka.model.api.produce import Produce, ProducePartition
-from raftkafka.model.errors import ErrorCode
+from raftkafka.model.errors import ErrorCode, RaftKafkaError
 from raftkafka.record.build import encode_records
 from tests.simulation.backup.clients import Clients
 from tests.simulation.backup.truth import Mark
@@ -169,6 +171,14 @@ class Site:
             self.connect(nodes, store)
         configure(nodes, "object_store", **settings)
         await self.resume()
+
+    async def make_leader(self, node: SimNode, place: TopicPartition) -> None:
+        """It may fail, for example because the replica is not in sync."""
+        replicas = sorted(self.world.nodes, key=lambda each: each != node.node_id)
+        with suppress(RaftKafkaError):
+            async with admin_of(self.world, self.new_random()) as admin:
+                await admin.alter_partition_reassignments({place: replicas})
+                await admin.elect_leaders(partitions=[place])
 
     def controller(self) -> SimNode | None:
         return next((each for each in self.nodes if each.is_ready and each.node.parts.controller.active), None)
