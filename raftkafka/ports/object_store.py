@@ -31,6 +31,8 @@ class Versioned(NamedTuple):
     content: bytes
     version: object
     """It has a meaning only for `swap` of the same store."""
+    modified_ms: int | None = None
+    """When the object was written, in milliseconds since the epoch by the store's own clock. None if it tells no time."""
 
 
 class ObjectStore(Protocol):

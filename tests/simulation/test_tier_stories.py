@@ -18,7 +18,7 @@ from raftkafka.ports.object_store import StoreError
 from tests.simulation.run import configure
 from tests.simulation.test_eligibility import Scenario
 from tests.simulation.tiers.store import Bucket, SimStore
-from tests.simulation.world import World
+from tests.simulation.world import SimClock, World
 
 pytestmark = pytest.mark.long
 
@@ -258,6 +258,30 @@ def test_a_leader_whose_clock_jumps_ahead_deletes_no_history_and_says_so():
         assert story.state().head.start == 0
         clock.jumped_ms = 0
         await story.comes_true(lambda: not story.complaints())
+
+    told(tell, {"retention.ms": "86400000"})
+
+
+def test_nodes_that_start_with_clocks_far_ahead_expire_records_only_once_the_store_agrees(monkeypatch):
+    week_ms = 7 * 86_400_000
+
+    async def tell(story):
+        store_clock = SimClock(story.world.loop)
+        get_versioned = SimStore.get_versioned
+
+        async def dated(store, name):
+            return (await get_versioned(store, name))._replace(modified_ms=store_clock.now_ms())
+
+        monkeypatch.setattr(SimStore, "get_versioned", dated)
+        await story.stop_all()
+        for node in story.world.nodes.values():
+            node.clock.jumped_ms = week_ms
+        await story.start_all("")
+        await story.comes_true(lambda: "h ahead of the store's last write" in story.complaints())
+        assert story.state().head.start == 0
+
+        store_clock.jumped_ms = week_ms  # The week has really passed.
+        await story.comes_true(lambda: story.state().head.start == 6 and not story.complaints())
 
     told(tell, {"retention.ms": "86400000"})
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+import time
 from collections.abc import Mapping
 
 import pytest
@@ -74,6 +75,7 @@ async def _swaps(store: ObjectStore) -> None:
     for tokens in ([b"a", b"b", b"c"], [b"d", b"e", b"f"]):
         won = await asyncio.gather(*[store.swap("p/owner", token, version) for token in tokens])
         assert won.count(True) == 1
-        content, version = await store.get_versioned("p/owner")
+        content, version, modified_ms = await store.get_versioned("p/owner")
+        assert modified_ms is None or abs(modified_ms / 1000 - time.time()) < 600
         assert content == tokens[won.index(True)]
     await store.delete(["p/owner"])

@@ -39,7 +39,7 @@ async def test_ceph_lets_one_of_several_clients_win_each_swap(tmp_path):
             won = await asyncio.gather(*swaps)
             assert won.count(True) == 1
             assert server.request("GET", "/owner") == tokens[won.index(True)]
-            _, version = await stores[0].get_versioned("owner")
+            _, version, _ = await stores[0].get_versioned("owner")
         await stores[0].delete(["owner"])
         assert not await stores[0].swap("owner", b"late", version)
         await asyncio.gather(*[store.probe() for store in stores])

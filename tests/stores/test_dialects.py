@@ -117,7 +117,7 @@ async def test_a_store_that_refuses_quoted_tags_still_fences():
     service = Service(refuses_quotes)
     async with service.store() as store:
         assert await store.swap("owner", b"first", None)
-        _, version = await store.get_versioned("owner")
+        _, version, _ = await store.get_versioned("owner")
         assert await store.swap("owner", b"second", version)
         assert not await store.swap("owner", b"third", version)
         await store.probe()
@@ -130,7 +130,7 @@ async def test_concurrent_first_swaps_all_find_out_about_the_quotes():
     async with Service(refuses_quotes).store() as store:
         await store.put("owner", b"first")
         await store.put("other", b"first")
-        _, version = await store.get_versioned("owner")
+        _, version, _ = await store.get_versioned("owner")
         get_versioned = store.get_versioned
 
         async def after_another_swap(name):
@@ -147,7 +147,7 @@ async def test_a_lost_swap_is_not_repeated_without_quotes():
     service = Service()
     async with service.store() as store:
         await store.put("owner", b"first")
-        _, version = await store.get_versioned("owner")
+        _, version, _ = await store.get_versioned("owner")
         service.objects["owner"] = b"of another"
         assert not await store.swap("owner", b"second", version)
     assert len(service.puts) == 2

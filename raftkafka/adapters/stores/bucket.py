@@ -106,10 +106,13 @@ class BucketStore:
     async def get_versioned(self, name: str) -> Versioned | None:
         """The object with the version that `swap` takes, or None if it is missing."""
         try:
-            content, version = await self._get_whole(name)
+            content, meta = await self._get_whole(name)
         except BadObjectError:
             return None
-        return Versioned(content=bytes(content), version=version)
+        version = without_empty(e_tag=meta["e_tag"], version=meta["version"])  # A store has either, or both.
+        modified_ms = int(meta["last_modified"].timestamp() * 1000)
+        # obstore reports the epoch if the response has no time.
+        return Versioned(content=bytes(content), version=version, modified_ms=modified_ms or None)
 
     async def swap(self, name: str, content: bytes, version: Any) -> bool:
         """Write the object if it still has `version`, or with None if it is still missing. False if the store refuses."""
@@ -186,12 +189,12 @@ class BucketStore:
             self._secret = secret
             self._open()
 
-    async def _get_whole(self, name: str) -> tuple[memoryview, object]:
-        """An object and its version, which is an ETag, a version id or both."""
+    async def _get_whole(self, name: str) -> tuple[memoryview, Any]:
+        """An object, and what obstore tells about it."""
         found = await self._call(name, obstore.get_async(self._client, name))
         meta = found.meta
         content = await self._call(name, found.bytes_async(), asked_bytes=meta["size"])
-        return memoryview(content), without_empty(e_tag=meta["e_tag"], version=meta["version"])
+        return memoryview(content), meta
 
     async def _get_span(self, name: str, span: range) -> Content:
         # A range cannot be empty, and the request must still tell whether the object exists.

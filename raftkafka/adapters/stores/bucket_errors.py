@@ -11,6 +11,7 @@ from typing import Final
 
 from obstore.exceptions import AlreadyExistsError, PreconditionError
 
+from raftkafka.model.settings.bucket_host import without_placeholder
 from raftkafka.model.settings.values import ObjectStoreSettings
 from raftkafka.ports.object_store import BadObjectError, StoreError
 
@@ -112,7 +113,7 @@ def store_error(
     if isinstance(error, FileNotFoundError) and not re.search(_NO_BUCKET, message):
         return BadObjectError(f"the object {url} is missing")
 
-    where = f"{url} at {settings.endpoint}" if settings.endpoint else url
+    where = f"{url} at {without_placeholder(settings.endpoint)}" if settings.endpoint else url
     cause = _cause(message)
     hint = _hint_for_write(cause, settings) if sent_bytes else ""
     if cause == _TIMED_OUT and sent_bytes + asked_bytes >= _LARGE_BYTES:

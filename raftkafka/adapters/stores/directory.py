@@ -66,10 +66,7 @@ class DirectoryStore:
 
     async def get_versioned(self, name: str) -> Versioned | None:
         """The object, or None if it is missing. A file has no version, so its content serves as one."""
-        content = await self._in_thread(name, _read)
-        if content is None:
-            return None
-        return Versioned(content=content, version=content)
+        return await self._in_thread(name, _read_versioned)
 
     async def swap(self, name: str, content: bytes, version: object) -> bool:
         """Write the object if it still has `version`, or with None if it is still missing. False otherwise."""
@@ -178,6 +175,17 @@ def _read(path: Path, span: range | None = None) -> bytes | None:
             return os.pread(file.fileno(), len(span), span.start)
     except FileNotFoundError:
         return None
+
+
+def _read_versioned(path: Path) -> Versioned | None:
+    """None if the file is missing. On a network file system, its time comes from the server."""
+    try:
+        with path.open("rb", buffering=0) as file:
+            content = file.readall()
+            modified_ms = os.fstat(file.fileno()).st_mtime_ns // 1_000_000
+    except FileNotFoundError:
+        return None
+    return Versioned(content=content, version=content, modified_ms=modified_ms)
 
 
 def _write(path: Path, content: Content, base: Path | None) -> None:

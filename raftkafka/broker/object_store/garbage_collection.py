@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Awaitable, Callable
+from itertools import pairwise
 from random import Random
 from typing import Final, NamedTuple
 
@@ -34,6 +35,9 @@ SCANS: Final = 4
 INHERITED_WAIT_MS: Final = 6 * 3_600_000
 """A garbage list of another process waits at least this long here, or the grace period if that is shorter. Either clock
 may be wrong. It is less than a day, so that a cluster that restarts every day deletes its garbage."""
+GAP_COUNTED_MS: Final = 3_600_000
+"""Each later list shortens that wait by the time since the list before, up to this. Every process lists the garbage again,
+so controllers that restart often delete it too. One jump of a clock makes only one gap longer."""
 NAMES_MAX: Final = 5_000
 """A garbage list is written as soon as it has so many names."""
 LISTS_REMEMBERED: Final = 20
@@ -168,22 +172,26 @@ class GarbageCollector:
 
     async def _due_lists(self, prefix: str) -> list[str]:
         """The names of the garbage lists whose grace period is over."""
-        due_ms: dict[str, int] = {}
+        written_ms: dict[str, int] = {}
         async for page in self._objects.store.list(f"{prefix}/{names.GARBAGE}"):
             for name in page:
-                written_ms = names.time_of_garbage_list(name)
-                if name in self._due_ms:
-                    due_ms[name] = self._due_ms[name]
-                elif written_ms is not None:
-                    due_ms[name] = self._clock.elapsed_ms() + self._wait_of_inherited_ms(written_ms)
+                time_ms = names.time_of_garbage_list(name)
+                if time_ms is not None:
+                    written_ms[name] = time_ms
             runner.progressed()
-        self._due_ms = due_ms
+
+        now_ms = self._clock.now_ms()
         elapsed_ms = self._clock.elapsed_ms()
+        waited_ms = _waited_ms([each for each in written_ms.values() if each <= now_ms])
+        due_ms: dict[str, int] = {}
+        for name, time_ms in written_ms.items():
+            wait_ms = self._wait_of_inherited_ms(age_ms=now_ms - time_ms, waited_ms=waited_ms.get(time_ms, 0))
+            due_ms[name] = self._due_ms.get(name, elapsed_ms + wait_ms)
+        self._due_ms = due_ms
         return [name for name, each in due_ms.items() if each <= elapsed_ms]
 
-    def _wait_of_inherited_ms(self, written_ms: int) -> int:
-        age_ms = self._clock.now_ms() - written_ms
-        return min(self._grace_ms, max(self._grace_ms - age_ms, INHERITED_WAIT_MS))
+    def _wait_of_inherited_ms(self, *, age_ms: int, waited_ms: int) -> int:
+        return min(self._grace_ms, max(self._grace_ms - age_ms, INHERITED_WAIT_MS - waited_ms))
 
     async def _delete_listed(self, finder: GarbageFinder, list_name: str, refusals: _Refusals) -> None:
         """Delete the objects of a garbage list that are still garbage, and then the list, unless one of them stays."""
@@ -215,3 +223,13 @@ class GarbageCollector:
                 await self._owner.renew()
             runner.progressed()
         return are_gone
+
+
+def _waited_ms(times_ms: list[int]) -> dict[int, int]:
+    """For the time of each garbage list but the last, the wait that the later lists confirm."""
+    waited_ms: dict[int, int] = {}
+    total_ms = 0
+    for later_ms, earlier_ms in pairwise(sorted(times_ms, reverse=True)):
+        total_ms += min(later_ms - earlier_ms, GAP_COUNTED_MS)
+        waited_ms[earlier_ms] = total_ms
+    return waited_ms

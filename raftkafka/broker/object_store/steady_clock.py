@@ -55,10 +55,13 @@ class SteadyClock:
         """Its offset after the last jump."""
         self._jumped_at_ms = 0
 
+    def moved_ms(self) -> int:
+        """How far a test cluster has moved its clock, and otherwise 0."""
+        return 0 if self._movable is None else self._movable.moved_ms
+
     def elapsed_ms(self) -> int:
         """Milliseconds since an arbitrary moment. Only differences have a meaning."""
-        moved_ms = 0 if self._movable is None else self._movable.moved_ms
-        return int(self._loop_time() * 1000) + moved_ms
+        return int(self._loop_time() * 1000) + self.moved_ms()
 
     def now_ms(self) -> TimestampMs:
         """Milliseconds since the epoch, without a jump ahead that is recent."""

@@ -1,7 +1,7 @@
 """Makes the log of a replica continue its head. Layer 3.
 
 Invariant (O3): the object store is never truncated. A leader that lacks what was uploaded, as after an unclean election,
-gives up its own records instead.
+gives up its own records instead. An election cannot wait for a search in the store, so their files stay on the disk (O4).
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import logging
 from raftkafka.model.ids import Offset
 from raftkafka.model.tiers import Head
 from raftkafka.storage.log import Log
+from raftkafka.storage.segment.segment import DROPPED_SUFFIX
 
 _log = logging.getLogger("raftkafka.partition")
 
@@ -23,7 +24,17 @@ def continue_head(log: Log, head: Head) -> None:
             log,
             head.end,
         )
-        log.truncation.truncate_fully_and_start_at(head.end)
+        first = max(log.log_start_offset, head.start)
+        if first < log.log_end_offset:
+            _log.warning(
+                "%s: its records from offset %d to %d stay in %s/*%s; remove these files once the history is readable",
+                log,
+                first,
+                log.log_end_offset - 1,
+                log.directory,
+                DROPPED_SUFFIX,
+            )
+        log.truncation.truncate_fully_and_start_at(head.end, keep_from=first)
     log.cleanup.advance_log_start(head.start)
 
 

@@ -126,7 +126,7 @@ class Tiering:
 
     async def _round(self) -> None:
         """Queue the led partitions for retention and uploads, and drop the downloads that nothing has used for long."""
-        self.leader_work.check_clock()
+        self.leader_work.retention.check_clock()
         await in_slices(self._queue_all)
         self.objects.blocks.drop_idle()
         self.objects.lists.drop_idle()

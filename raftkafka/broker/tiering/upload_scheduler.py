@@ -20,15 +20,14 @@ from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import Owner
-from raftkafka.broker.object_store.steady_clock import SteadyClock
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.tiering.head_commits import HeadCommits
-from raftkafka.broker.tiering.remote_retention import retained_despite_loss, retained_from
+from raftkafka.broker.tiering.leader_retention import LeaderRetention
 from raftkafka.broker.tiering.repair import Repair
 from raftkafka.broker.tiering.segment_upload import Upload
 from raftkafka.broker.tiering.stored_copies import Loss
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
-from raftkafka.model.ids import LeaderEpoch, Offset
+from raftkafka.model.ids import LeaderEpoch
 from raftkafka.model.tiers import Head
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.object_store import BadObjectError, StoreError
@@ -42,7 +41,6 @@ PUTS: Final = 8
 SEGMENTS_AT_ONCE: Final = 32
 BYTES_AT_ONCE: Final = 128 << 20
 """One upload ends with the segment that reaches one of these limits. The partition then queues up again."""
-JUMP_PROBLEM: Final = ProblemKey(TaskKind.TIER_RETENTION, "this node's clock")
 
 
 class LeaderWork:
@@ -55,7 +53,7 @@ class LeaderWork:
         self._head_commits = head_commits
         self._owner = owner
         self._clock = clock
-        self._steady_clock = SteadyClock(clock)
+        self.retention = LeaderRetention(objects, clock)
         self._random = random
         self._problems = node_problems()
         self._now = asyncio.get_running_loop().time
@@ -104,11 +102,6 @@ class LeaderWork:
         self.waiting_since.pop(partition, None)
         self._problems.forget(ProblemKey(TaskKind.TIER_RETENTION, partition))
         self._problems.forget(ProblemKey(TaskKind.TIER_UPLOAD, partition))
-
-    def check_clock(self) -> None:
-        """End the problem of a jump that is over. This also starts the wait of a new one."""
-        if self._steady_clock.jump() is None:
-            self._problems.solve(JUMP_PROBLEM)
 
     async def stop(self) -> None:
         self._queue.clear()
@@ -185,33 +178,11 @@ class LeaderWork:
 
     async def _apply_retention(self, partition: Partition) -> bool:
         """Raise the partition's start in both tiers. True if its manifest should be written again."""
-        epoch = partition.check_leader(partition.leader_epoch).leader_epoch
-        # One node's wrong clock would delete the history for all replicas.
-        now_ms = self._steady_clock.now_ms()
         try:
-            retained = await retained_from(partition, self._objects, now_ms)
+            return await self.retention.apply(partition)
         except BadObjectError:
-            start = await retained_despite_loss(partition, self._objects, now_ms)
-            await self._raise_start(partition, epoch, start)
             await self._note_lost_listing(partition)
             raise
-        await self._raise_start(partition, epoch, retained.start)
-        await self._report_jump(partition)
-        return retained.is_manifest_stale
-
-    async def _report_jump(self, partition: Partition) -> None:
-        """A jump of the clock is a problem only if it would delete records."""
-        jump = self._steady_clock.jump()
-        if jump is None:
-            return
-        by_wall_clock = await retained_from(partition, self._objects, self._clock.now_ms())
-        if by_wall_clock.start > partition.earliest_offset:
-            self._problems.note(JUMP_PROBLEM, jump.explain())
-
-    async def _raise_start(self, partition: Partition, epoch: LeaderEpoch, start: Offset) -> None:
-        partition.check_leader(epoch)
-        if start > partition.head.start and partition.remote is not None:
-            await partition.remote.raise_start(partition, start)
 
     async def _note_lost_listing(self, partition: Partition) -> None:
         """Find the manifest or the first page that retention could not read, for a repair."""

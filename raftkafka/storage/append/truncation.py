@@ -170,10 +170,12 @@ class LogTruncation:
         table.end = self._state.log_end_offset
         self._state.producers.restore(table)
 
-    def truncate_fully_and_start_at(self, offset: Offset, producers: ProducerTable | None = None) -> None:
+    def truncate_fully_and_start_at(
+        self, offset: Offset, producers: ProducerTable | None = None, *, keep_from: Offset | None = None
+    ) -> None:
         """Remove all records; the log then starts and ends at `offset` (a follower behind the leader's log start).
 
-        `producers` are those of the records below, if the object store has them.
+        `producers` are those of the records below, if the object store has them. For `keep_from`, see `Segments.begin_anew`.
         """
         self._compactor.stop()
         self._reads.forget()
@@ -189,7 +191,7 @@ class LogTruncation:
             self._half_cut = True
             # A crash may leave the old segments, and those of a tiered log need their snapshots.
             self._producers.drop_above(-1 if producers is None else offset)
-            self._segments.begin_anew(offset)
+            self._segments.begin_anew(offset, keep_from)
             self._producers.clear(offset, producers)
             self._disk.sync_dir(self._directory)
             self._saved.after_restart(offset)

@@ -6,6 +6,7 @@ reads its indexes on demand. Invariant: `size` is the end of the last whole batc
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterable
 from typing import Final
 
@@ -27,6 +28,8 @@ TIME_INDEX_SUFFIX: Final = ".timeindex"
 ABORT_INDEX_SUFFIX: Final = ".txnindex"
 DELETED_SUFFIX: Final = ".deleted"
 ASIDE_SUFFIX: Final = ".aside"
+DROPPED_SUFFIX: Final = "-dropped"
+"""Ends the name of a segment's file that only the operator removes."""
 PREALLOCATE_FROM_BYTES: Final = 1 << 20
 """Smaller segments are not preallocated, so that ten thousand quiet partitions do not fill a disk."""
 PREALLOCATE_SHARE: Final = 256
@@ -347,6 +350,12 @@ class Segment(SegmentEnd):
         """Remove the segment from its log, but keep its batches on disk for manual recovery."""
         self.close()
         self._disk.rename(self.path, self.path + ASIDE_SUFFIX)
+
+    def keep_batches(self) -> None:
+        """Give the file with the batches a name that no log uses, so that `delete` leaves it."""
+        self.close()
+        paths = (f"{self.path}.{number}{DROPPED_SUFFIX}" for number in itertools.count())
+        self._disk.rename(self.path, next(each for each in paths if not self._disk.exists(each)))
 
     def close(self) -> None:
         self.takes_journal = False

@@ -277,10 +277,16 @@ class Segments:
         if segment not in self._dirty:
             self._dirty.append(segment)
 
-    def begin_anew(self, base_offset: int) -> None:
-        """Remove all segments and go on with an empty one at `base_offset`."""
+    def begin_anew(self, base_offset: int, keep_from: int | None = None) -> None:
+        """Remove all segments and go on with an empty one at `base_offset`.
+
+        Those with records from `keep_from` on leave their batches in files for the operator.
+        """
         while self._segments:
-            self._remove(self._segments.pop())
+            segment = self._segments.pop()
+            if keep_from is not None and segment.size and segment.next_offset > keep_from:
+                segment.keep_batches()
+            self._remove(segment)
         self._saved.before_start(base_offset)
         self._disk.sync_dir(self._directory)
         self.active = Segment.create(

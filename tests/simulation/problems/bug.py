@@ -9,7 +9,7 @@ from unittest.mock import patch
 
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.journal_writer import JournalWriter
-from raftkafka.broker.tiering import upload_scheduler as leader_work
+from raftkafka.broker.tiering import leader_retention
 from raftkafka.ports.object_store import StoreError
 from tests.simulation.loop import OWNER, Incarnation
 from tests.simulation.task_failures import TaskFailures
@@ -40,7 +40,7 @@ class Bug(TaskFailures):
     def planted(self) -> Iterator[None]:
         """Add the points of `with_bugs`, and two steps that the scenarios do not fail, to those of the world."""
         complete = JournalWriter._complete
-        retained_from = leader_work.retained_from
+        retained_from = leader_retention.retained_from
 
         def failing_commit(writer: JournalWriter, commit: Any) -> None:
             end_commit = writer._end_commit
@@ -56,7 +56,7 @@ class Bug(TaskFailures):
         with ExitStack() as patches:
             patches.enter_context(with_bugs(fails=self._fails, hangs=lambda kind: self._hangs and self._applies(kind)))
             patches.enter_context(patch.object(JournalWriter, "_complete", failing_commit))
-            patches.enter_context(patch.object(leader_work, "retained_from", failing_retention))
+            patches.enter_context(patch.object(leader_retention, "retained_from", failing_retention))
             yield
 
     def _fails(self, kind: TaskKind) -> bool:

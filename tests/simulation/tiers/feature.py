@@ -37,9 +37,9 @@ def shrunk(actions: Counter[str], block_bytes: int, page_segments: int) -> Itera
         actions["leaders that start again after the head"] += not (result := continues(*given))
         return result
 
-    def counting_restarts(log: LogTruncation, offset: Any, producers: Any = None) -> None:
+    def counting_restarts(log: LogTruncation, offset: Any, producers: Any = None, **named: Any) -> None:
         actions["logs that start with producers"] += producers is not None
-        restart(log, offset, producers)
+        restart(log, offset, producers, **named)
 
     with ExitStack() as stack:
         for module, name, value in (

@@ -116,6 +116,20 @@ async def test_a_jump_of_the_clock_ends_no_grace_period(controller, events, hour
     assert controller.kinds() == []
 
 
+@pytest.mark.parametrize(("every_h", "jump_h", "restarts"), [(5, 0, 7), (1, 0, 24), (1, 1_000, 7)])
+async def test_a_controller_that_restarts_often_deletes_garbage_too(controller, every_h, jump_h, restarts):
+    controller.restart(24 * HOUR_MS)
+    controller.topics.clear()
+    await controller.run()
+    before = controller.kinds()
+    controller.jumped_ms = jump_h * HOUR_MS
+    for _ in range(restarts):
+        assert controller.kinds() == before
+        controller.restart(24 * HOUR_MS)
+        await controller.run(every_h * HOUR_MS + 1_000)
+    assert controller.kinds() == []
+
+
 async def test_an_upload_that_is_not_committed_yet_is_no_garbage(controller):
     tier, before = controller.tier, controller.tier.head
     tier.append(3)

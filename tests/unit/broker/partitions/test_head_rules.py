@@ -32,3 +32,18 @@ async def test_the_offsets_of_the_new_leader(local_start, head, offsets):
     continue_head(log, Head(**head))
     assert (log.log_start_offset, log.log_end_offset) == offsets
     assert await logs.read_all(log) == batches[slice(*offsets)]
+
+
+@pytest.mark.parametrize(("start", "is_kept"), [(0, True), (1, True), (2, False)])
+async def test_a_short_leader_keeps_the_file_of_records_that_are_not_deleted(start, is_kept):
+    logs = Logs()
+    disk = logs.disk()
+    log = await logs.open(disk)
+    for _ in range(2):
+        logs.append(log, b"the last copy", epoch=1)
+    continue_head(log, Head(start=start, end=7, last_epoch=5))
+    log.close()
+    log = await logs.open(disk)
+    kept = [name for name in disk.list_dir(log.directory) if name.endswith("-dropped")]
+    assert [disk.read_file(f"{log.directory}/{name}").count(b"the last copy") for name in kept] == [2] * is_kept
+    assert (log.log_start_offset, log.log_end_offset) == (7, 7)
