@@ -29,6 +29,18 @@ async def test_the_point_has_what_was_acknowledged_and_needs_the_ownership(tmp_p
             await admin.save_backup()
 
 
+async def test_a_dead_store_fails_the_call_with_its_cause_until_it_is_back(tmp_path):
+    store, away = tmp_path / "store", tmp_path / "away"
+    async with Cluster(properties=rarely_saved(store), topics=["t"]) as cluster, Admin(cluster.bootstrap) as admin:
+        before = await admin.save_backup()
+        await write(cluster, "t", range(3))
+        store.rename(away)
+        with pytest.raises(ApiError, match=f"no complete restore point was saved: .*{store}"):
+            await admin.save_backup()
+        away.rename(store)
+        assert (await admin.save_backup()).time_ms > before.time_ms
+
+
 async def test_a_cluster_without_a_backup_says_so(shared_single):
     async with Admin(shared_single.bootstrap) as admin:
         with pytest.raises(ApiError, match="the backup is off"):

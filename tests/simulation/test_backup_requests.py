@@ -55,6 +55,28 @@ def test_many_callers_share_rounds_and_a_call_survives_a_failover():
     assert violations_of(tell) == []
 
 
+def test_a_call_outlasts_its_timeout_only_while_uploads_run():
+    async def tell(story):
+        await story._admin.save_backup()
+        await story.write(b"key", b"value")
+        story._admin._timeout_s = 3.0
+        story.may_save.clear()
+        saving = asyncio.ensure_future(story._admin.save_backup())
+        with pytest.raises(ApiError, match="within 3 s: the uploads are still running"):
+            await story._admin.save_backup(waits_for_uploads=False)
+        await asyncio.sleep(2.0)
+        story.may_save.set()
+        await saving
+        assert story.table()[b"key"] == b"value"
+
+        story.may_cut.clear()
+        with pytest.raises(ApiError, match="within 3 s: the controller still waits"):
+            await story._admin.save_backup()
+        story.may_cut.set()
+
+    assert violations_of(tell) == []
+
+
 def test_a_partial_point_fails_the_call_and_names_its_partitions():
     async def tell(story):
         world = story.world

@@ -6,6 +6,7 @@ import click
 
 from raftkafka.cli.admin import ask
 from raftkafka.cli.backup import report
+from raftkafka.cli.conflicts import was_typed
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import show
 
@@ -15,8 +16,9 @@ from raftkafka.cli.output import show
 def now(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Save a complete point, and return when it is in the store.
 
-    The point has all that was acknowledged with acks=all before the command began. Exits with 1 and the cause if there is
-    no such point within --timeout-ms.
+    The point has all that was acknowledged with acks=all before the command began. The command waits as long as uploads
+    are running, unless you give --timeout-ms. It exits with 1 and the cause if there is no such point.
     """
-    point = ask(bootstrap_server, timeout_ms, lambda admin: admin.save_backup())
+    waits = not was_typed("timeout_ms")
+    point = ask(bootstrap_server, timeout_ms, lambda admin: admin.save_backup(waits_for_uploads=waits))
     show(report.document(point) if json else [report.saved(point)])

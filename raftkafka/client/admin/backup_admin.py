@@ -36,8 +36,10 @@ class BackupAdministration(ControllerCalls):
         request, kind = api.DescribeBackup(), api.DescribeBackupResponse
         return await self._ask_controller(request, kind, ability=_ABILITY, right="Describe")
 
-    async def save_backup(self) -> api.ListedPoint:
+    async def save_backup(self, *, waits_for_uploads: bool = True) -> api.ListedPoint:
         """Have a complete point saved, and return it. It has all that was acknowledged with `acks=all` before this call.
+
+        With `waits_for_uploads`, the timeout begins again as long as the cluster is uploading without a failure.
 
         Raises:
             ApiError: INVALID_CONFIG if the backup is off. KAFKA_STORAGE_ERROR if the store fails, another cluster owns it,
@@ -50,8 +52,10 @@ class BackupAdministration(ControllerCalls):
             found = await self._ask_controller(request, kind, ability="save a restore point on request", right="Alter")
             if found.time_ms >= 0:
                 return api.ListedPoint(time_ms=found.time_ms, is_complete=True)
-            if now() >= deadline:
-                cause = found.problem or "the controller still waits for the store or for a node"
+            if waits_for_uploads and found.problem is None:
+                deadline = now() + self._timeout_s
+            elif now() >= deadline:
+                cause = found.problem or "the uploads are still running"
                 text = f"No complete restore point was saved within {self._timeout_s:g} s: {cause}"
                 raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text)
             request = api.SaveBackup(controller_epoch=found.controller_epoch, first_round=found.first_round)

@@ -98,7 +98,7 @@ class SaveBackup(Request):
 
 @frozen
 class SaveBackupResponse(Response):
-    """`time_ms` is that of the restore point, or -1 while there is none. `problem` then says why, if that is known.
+    """`time_ms` is that of the restore point, or -1 while there is none. `problem` then says why, unless uploads are running.
 
     INVALID_CONFIG: the backup is off. KAFKA_STORAGE_ERROR: a round has failed for a cause that no election explains.
     """
@@ -203,7 +203,7 @@ class RestoreBackup(Request):
 
     Without a `topic`, everything is restored into an empty cluster. A topic gets `new_name` if that is set. The client chooses
     `restore_id`, so the request may be repeated. With `is_plan`, nothing changes. `configs` replace those of the restored
-    topics. `allows_partial` accepts a partial restore point, and the loss of groups' offsets that are in damaged objects.
+    topics. `allows_partial` accepts a partial restore point, and the loss of what damaged objects have.
     """
 
     api_key: ClassVar[int] = 10_028

@@ -233,6 +233,7 @@ class Rounds:
         try:
             await self._upload(cut, uploads)
         finally:
+            self.requests.is_uploading = False
             self._trails = uploads.trails  # After a failure, the next round continues these.
         self._trails = await in_slices(dated, uploads.trails, began_ms)
 
@@ -255,6 +256,7 @@ class Rounds:
     async def _upload(self, cut: Cut, uploads: Uploads) -> None:
         written_at = self._now()
         while uploads.pending:
+            self.requests.is_uploading = cut.problem is None and not uploads.has_failed
             await uploads.step()
             if uploads.pending and self._now() > written_at + PROGRESS_S:
                 self._uploading = len(uploads.pending)

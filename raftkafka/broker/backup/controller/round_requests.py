@@ -33,6 +33,8 @@ class RoundRequests:
     def __init__(self) -> None:
         self.wake = asyncio.Event()
         """Ends the pause between two rounds."""
+        self.is_uploading = False
+        """Whether a round is uploading for a complete restore point, and has met no failure. Each step has a timeout."""
         self._now = asyncio.get_running_loop().time
         self._for_next: list[asyncio.Future[str | None]] = []
         self._for_current: list[asyncio.Future[str | None]] = []

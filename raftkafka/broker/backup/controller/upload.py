@@ -80,6 +80,11 @@ class Uploads:
             start = min(max(log.start, state.head.start), log.end)
             self.add(key, trail._replace(start=start, end=log.end, head=state.head), last_epoch=log.last_epoch)
 
+    @property
+    def has_failed(self) -> bool:
+        """Whether any upload has failed, even if a later attempt has succeeded."""
+        return self.problem is not None or bool(self._failures)
+
     async def step(self) -> None:
         """Send one request to each leader of a pending partition, and take the results."""
         failures_before = self._failures.total()
