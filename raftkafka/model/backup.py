@@ -19,7 +19,9 @@ RESTORE_MARK: Final = "<backup>"
 """
 EMPTIED_NOTE: Final = "topics that retention will empty"
 EXPIRING_NOTE: Final = "topics with records that retention may delete at once"
-"""A plan's notes on retention begin with these two texts. `rk backup restore` stops at them."""
+"""A plan's notes begin with these two texts if the request has fixed a limit of retention that deletes restored records."""
+GAP_TOO_SHORT: Final = "its gap has too few offsets to abort the open transactions"
+"""A leader reports exactly this problem to ask the controller for a wider gap."""
 
 
 @frozen

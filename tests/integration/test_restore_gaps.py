@@ -40,6 +40,14 @@ def an_object_for_each_batch(monkeypatch):
     monkeypatch.setattr(backup_rounds, "MERGE_EVERY", 1_000_000)
 
 
+def lose_marker(store, offset):
+    for path in list(store.glob("*/backup/*.data")):
+        batch = path.read_bytes()
+        is_control = batch[22] & 0x20
+        if is_control and int.from_bytes(batch[:8], "big") == offset:
+            path.unlink()
+
+
 async def test_a_stuck_restore_goes_on_with_consent_and_names_its_gaps(tmp_path):
     await saved_cluster(tmp_path)
     for number in (0, 4):
@@ -70,15 +78,47 @@ async def test_a_lost_marker_commits_no_aborted_record(tmp_path):
                 await producer.send("t", value_of(number), partition=0)
                 await end()
         await until_saved(admin)
-    batches = {each: each.read_bytes() for each in tmp_path.glob("*/backup/*.data")}
-    for path, batch in batches.items():
-        is_control = batch[22] & 0x20
-        if is_control and int.from_bytes(batch[:8], "big") == 1:
-            path.unlink()
+    lose_marker(tmp_path, 1)
 
     async with Cluster() as new, Admin(new.bootstrap) as admin:
         assert "t-0 offsets 1 to 1" in (await restore(admin, source_in(tmp_path), allows_partial=True)).notes[-1]
         assert await contents(new, "t") == [(2, 2)]
+
+
+async def test_a_gap_grows_until_it_can_abort_all_open_transactions(tmp_path):
+    async with Cluster(properties=with_backup(tmp_path), topics=["t"]) as lost, Admin(lost.bootstrap) as admin:
+        async with (
+            Producer(lost.bootstrap, transactional_id="slow") as slow,
+            Producer(lost.bootstrap, transactional_id="quick") as quick,
+        ):
+            for number, producer in enumerate([slow, quick]):
+                await producer.init_transactions()
+                await producer.begin_transaction()
+                await producer.send_and_wait("t", value_of(number), partition=0)
+            await quick.abort_transaction()
+            await quick.begin_transaction()
+            for number in (3, 4):
+                await quick.send_and_wait("t", value_of(number), partition=0)
+            await quick.commit_transaction()
+            await slow.abort_transaction()
+        await until_saved(admin)
+    lose_marker(tmp_path, 2)
+
+    async with Cluster() as new, Admin(new.bootstrap) as admin:
+        report = await restore(admin, source_in(tmp_path), allows_partial=True)
+        assert report.notes[-1].endswith("are aborted: t-0 offsets 2 to 3")
+        assert await contents(new, "t") == [(4, 4)]
+
+
+async def test_a_restore_of_another_backup_does_not_replace_a_stuck_one(tmp_path):
+    damaged, other = tmp_path / "damaged", tmp_path / "other"
+    for store in (damaged, other):
+        await saved_cluster(store)
+    holding(damaged, value_of(4))[0].unlink()
+    async with Cluster() as new, Admin(new.bootstrap) as admin:
+        await admin.restore_backup(source_in(damaged))
+        await until_stuck(admin)
+        await assert_refused(admin, ErrorCode.POLICY_VIOLATION, "is running", source_in(other), allows_partial=True)
 
 
 async def test_a_lost_index_costs_one_remote_segment(tmp_path):

@@ -101,7 +101,7 @@ def _check_names(request: RestoreBackup) -> None:
 
 def _check_configs(request: RestoreBackup) -> None:
     for key, value in sliced(request.configs):
-        if key in _LIMITS and value == SAVED_VALUE:
+        if _keeps_saved(key, value):
             continue
         if (request.new_name or request.topic) == SCHEMAS_TOPIC:
             raise ApiError(ErrorCode.INVALID_CONFIG, f"topic {SCHEMAS_TOPIC!r} keeps its saved configs")
@@ -129,7 +129,11 @@ def requested_configs(restore: Restore) -> dict[str, str]:
 
 def overrides_of(restore: Restore) -> dict[str, str]:
     """The requested configs that replace the saved ones."""
-    return {key: value for key, value in requested_configs(restore).items() if value != SAVED_VALUE}
+    return {key: value for key, value in requested_configs(restore).items() if not _keeps_saved(key, value)}
+
+
+def _keeps_saved(key: str, value: str) -> bool:
+    return key in _LIMITS and value == SAVED_VALUE
 
 
 def repeats_with_consent(running: Restore, request: RestoreBackup) -> bool:

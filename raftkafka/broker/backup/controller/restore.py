@@ -49,7 +49,7 @@ _log = logging.getLogger("raftkafka.backup")
 RETRIES: Final = Backoff(first_s=0.2, max_s=2.0)
 CREATION_PAUSE_S: Final = 0.1
 """The pause after each decision that creates topics."""
-_GAPS_NOTE: Final = "records that are missing, because their objects are lost or damaged"
+_GAPS_NOTE: Final = "records that are missing, because objects are lost or damaged; transactions open there are aborted"
 
 
 class _Targets(NamedTuple):
@@ -111,6 +111,8 @@ class Restorer:
 
         accepts_gaps = not self.restore.report.is_complete
         positions = await read_positions(reader, prefix, point, targets.new_ids, skips_damage=accepts_gaps)
+        if positions.gaps:
+            await restore_gaps.confirm_store(reader, self.restore.point)
         refused = await send_positions(self._context, positions.parts)
         await self._commit(lambda image: restoring_topics.publish_group_offsets(image, targets.new_ids.values()))
         if not self._is_last_step_failing:
@@ -210,7 +212,8 @@ def _targets_in(image: Image) -> _Targets:
 
 def _gaps_in(image: Image, names: Sequence[str]) -> str:
     """May pause."""
-    return restore_gaps.summary(filter(None, map(image.topic_by_name, names)))
+    topics = filter(None, map(image.topic_by_name, sliced(names)))
+    return restore_gaps.summary(filter(restoring_topics.is_restoring, topics))
 
 
 def _raise_limits(image: Image, raised: Sequence[Raised]) -> list[Command]:

@@ -26,6 +26,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.backup_steps import FilledLog, FillJob, FillLogs, FillLogsResponse, Piece
 from raftkafka.model.backoff import Backoff
+from raftkafka.model.backup import GAP_TOO_SHORT
 from raftkafka.model.errors import ApiError
 from raftkafka.model.ids import NodeId, Offset, TopicIdPartition
 from raftkafka.model.slices import sliced
@@ -98,7 +99,8 @@ class Fills:
         self._held_up = {}
         await asyncio.gather(*[self._ask(restore_id, node_id, keys, room) for node_id, keys in leaders.items()])
         if self._accepts_gaps:
-            await self._find_gaps([key for key, log in self.logs.items() if log.is_damaged])
+            stuck = [key for key, log in self.logs.items() if log.is_damaged or log.problem == GAP_TOO_SHORT]
+            await self._find_gaps(stuck)
 
         # This pause does not count as idle: logs that stand still for long must raise the runner's alarm.
         if unfinished and self._ends == ends_before:
@@ -128,22 +130,30 @@ class Fills:
             cause = f"{cause}; {restore_gaps.REMEDY}"
         return FillFailure(cause=cause, is_damaged=is_damaged)
 
-    async def _find_gaps(self, damaged: Sequence[TopicIdPartition]) -> None:
+    async def _find_gaps(self, stuck: Sequence[TopicIdPartition]) -> None:
         """Record the gaps at which these partitions stand, so that the next step skips them. Raises ApiError, StoreError."""
+        if not stuck:
+            return
+        point_name = self._point.id.name(self._prefix)
+        await restore_gaps.confirm_store(self._reader, point_name)
         found = {}
-        for key in damaged:
-            saved_key = self._saved_partitions[key]
-            trail = self._point.trails[saved_key]
-            gap = await restore_gaps.gap_at(self._reader, self._prefix, saved_key, trail, self._next_offset(key))
+        for key in stuck:
+            gap = await self._gap_of(key)
             runner.progressed()
             if gap is not None:
                 found[key] = gap
         if not found:
             return
-        # A store that is unmounted or emptied has lost nothing in particular. It lacks the restore point too.
-        await self._reader.get(self._point.id.name(self._prefix), range(1))
+        await restore_gaps.confirm_store(self._reader, point_name)
         await self._context.commit(lambda image: restore_gaps.record(image, found))
         await in_slices(self._take_gaps, found)
+
+    async def _gap_of(self, key: TopicIdPartition) -> Gap | None:
+        saved_key = self._saved_partitions[key]
+        trail = self._point.trails[saved_key]
+        if self.logs[key].problem == GAP_TOO_SHORT:
+            return await restore_gaps.widened(self._reader, self._prefix, saved_key, trail, self._gaps[key])
+        return await restore_gaps.gap_at(self._reader, self._prefix, saved_key, trail, self._next_offset(key))
 
     def _take_gaps(self, found: Mapping[TopicIdPartition, Gap]) -> None:
         """May pause."""

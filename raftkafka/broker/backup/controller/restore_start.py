@@ -75,6 +75,8 @@ async def _begin(context: ControllerContext, sources: BackupSources, request: Re
             report=plan.report,
         )
         notes = await _forecast(context, reader, plan, restore, is_plan=request.is_plan, now_ms=now_ms)
+    if replaced is not None and point_of(replaced)[0] != plan.prefix:
+        replaced = None  # A request for another backup is no repetition, so the running restore refuses it below.
     if replaced is not None and request.is_plan:
         notes.append("this restore replaces the one that cannot go on, and copies everything again")
     report = replace(plan.report, notes=(*plan.report.notes, *notes))

@@ -14,6 +14,7 @@ from raftkafka.broker.jobs import runner
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.requests.services import Services
 from raftkafka.model.api.backup_steps import FilledLog, FillJob, Piece
+from raftkafka.model.backup import GAP_TOO_SHORT
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_EPOCH, Offset
 from raftkafka.model.kafka_types import fitted
@@ -106,11 +107,15 @@ class LogFill:
         """Move the log's end past offsets that the backup has lost. May pause.
 
         The marker of an open transaction may be among them. Its producer's next marker would then decide it, and could
-        commit aborted records. So it is aborted here, as far as the gap has offsets for markers.
+        commit aborted records. So all are aborted here, which takes an offset for each.
         """
-        for producer_id in sliced(self.partition.log.producers.open_producers()):
-            if self.partition.log.log_end_offset < gap.end:
-                self.partition.end_copied(producer_id, self._clock.now_ms(), commits=False)
+        log = self.partition.log
+        open_producers = log.producers.open_producers()
+        # No batch follows the last gap, so its markers may pass its end.
+        if gap.end < self.job.end and log.log_end_offset + len(open_producers) > gap.end:
+            raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, GAP_TOO_SHORT)
+        for producer_id in sliced(open_producers):
+            self.partition.end_copied(producer_id, self._clock.now_ms(), commits=False)
         if self.partition.log.log_end_offset < gap.end:
             self._append_run(copying.filler(gap.end - 1, self._leader_epoch))
         self.missing.remove(gap)
