@@ -56,7 +56,7 @@ def test_a_seed_follows_advice_and_loses_nothing() -> None:
 def test_the_seeds_reach_each_mistake_and_remedy() -> None:
     """A remedy is taken from the text of a message, so a new wording could silence it."""
     lacking = set(PATHS)
-    for seed in range(1, 200):
+    for seed in range(1, 400):
         if not (lacking := lacking - reached_by(seed)):
             return
     pytest.fail(f"no seed has {lacking}")

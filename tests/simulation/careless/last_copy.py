@@ -16,6 +16,7 @@ from unittest.mock import patch
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.slices import unpaused
 from raftkafka.storage.backup import names
 from raftkafka.storage.tier import names as tier_names
 from tests.simulation.backup.truth import Mark
@@ -104,7 +105,9 @@ class LastCopy:
         site = self._site
         self._owed |= dict.fromkeys(site.records[self._counted :], inf)
         self._counted = len(site.records)
-        copies, now = self._copies(), site.world.loop.now
+        # The decoders have yield points, and the node that is deleting a segment must not pause at these.
+        with unpaused():
+            copies, now = self._copies(), site.world.loop.now
         lost = [each for each, until in self._owed.items() if until > now and each not in copies]
         fading = [each for each, until in self._owed.items() if until == inf and copies.get(each, inf) < inf]
         if lost:
