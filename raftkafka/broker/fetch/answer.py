@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from raftkafka.broker.fetch import empty_batches
 from raftkafka.broker.fetch.checks import FetchChecks, aborted_in, respond
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.records import GROUP_READS, Deferred
@@ -217,6 +218,8 @@ class FetchAnswer:
             read = None if deferred.planned is None else deferred.planned.outcome()
             if read is None:
                 read = await log.reads.read_cold(offset, max_bytes=deferred.size, end=end, min_one=False)
+                if not self._replica:
+                    read = await empty_batches.continued(log.reads, read, max_bytes=deferred.size, end=end)
                 if not self._may_serve(deferred):
                     return
             if read.unfit_bytes and deferred.is_first and self.reservation.grow(self._held_bytes + read.unfit_bytes):

@@ -26,7 +26,9 @@ ON_LOOP_BYTES: Final = 2 << 20
 
 @frozen
 class Deferred:
-    """A read of at most `size` bytes. `planned` is None if even finding the first batch needs the device."""
+    """A read of at most `size` bytes. `planned` is None if even finding the first batch needs the device, or if the read
+    may have to pass segments without records.
+    """
 
     row: FetchRow
     wanted: FetchPartition

@@ -16,6 +16,7 @@ from typing import Final
 
 from raftkafka.broker.fetch.answer import FetchAnswer
 from raftkafka.broker.fetch.checks import diverging, respond, start_for
+from raftkafka.broker.fetch.empty_batches import may_find_only_empty
 from raftkafka.broker.fetch.memory import GRANT_MIN_BYTES
 from raftkafka.broker.fetch.records import ON_LOOP_BYTES, Deferred, keep_freed_buffers
 from raftkafka.broker.fetch.session import FetchRow
@@ -195,6 +196,8 @@ class FetchRequest(FetchAnswer):
         room = reservation.size_bytes - self._held_bytes
         limit = max_bytes if max_bytes <= room else max(0, room)
         planned = partition.log.reads.plan_read(wanted.fetch_offset, end)
+        if planned is not None and not (planned.reaches_end or self._replica) and may_find_only_empty(planned, limit):
+            planned = None  # A deferred read without a plan goes on into the next segments.
         size = limit if planned is None or limit < planned.available_bytes else planned.available_bytes
         read = None
         if planned is not None:

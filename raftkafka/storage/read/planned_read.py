@@ -35,7 +35,7 @@ class ReadResult:
     first_offset: Offset
     next_offset: Offset
     ends_segment: bool = False
-    """Whether the last batch is the last of its segment. One read never spans two segments."""
+    """Whether the last batch is the last of its segment. One read of a log never spans two segments."""
     unfit_bytes: int = 0
     """If there are no records because the first batch exceeds the limit: the size of that batch."""
     aborted: AbortedTransactions | None = None
