@@ -22,6 +22,8 @@ EXPIRING_NOTE: Final = "topics with records that retention may delete at once"
 """A plan's notes begin with these two texts if the request has fixed a limit of retention that deletes restored records."""
 GAP_TOO_SHORT: Final = "its gap has too few offsets to abort the open transactions"
 """A leader reports exactly this problem to ask the controller for a wider gap."""
+AT_NEWEST: Final = (1 << 63) - 1
+"""The time with which a verification asks for the newest complete restore point, whichever time a clock has given it."""
 
 
 @frozen

@@ -172,3 +172,11 @@ async def test_lost_offsets_need_consent_and_are_named(tmp_path):
         report = await restore(admin, topic="t", allows_partial=True)
         assert (report.is_complete, "is damaged" in report.notes[-1]) == (False, True)
         assert await contents(new, "t") == numbered(0, 3)
+
+        await until_saved(admin)
+        assert "an earlier topic" not in await notes_of(admin, topic="t", new_name="copy")
+        await admin.delete_topics(["t"])
+        await new.create_topic("t")
+        await until_saved(admin)
+        own = BackupSource(cluster=(await admin.describe_cluster()).cluster_id)
+        assert "an earlier topic" in await notes_of(admin, source=own, topic="t", new_name="copy")

@@ -43,6 +43,7 @@ async def test_a_topic_and_a_lost_cluster_come_back(new_site: ClusterFactory, tm
     await commit(cluster, 4)
     good = await cluster.read_all("orders", PARTITIONS)
     old_objects: set[Path] = set()
+    interim: list[object] = []
 
     async def has_the_good_state(which: Cluster) -> None:
         assert await which.read_all("orders", PARTITIONS) == good
@@ -60,8 +61,16 @@ async def test_a_topic_and_a_lost_cluster_come_back(new_site: ClusterFactory, tm
         await commit(cluster, 15)
         await saved(cluster)
 
+    async def created_again() -> None:
+        async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
+            await admin.delete_topics(["orders"])
+        await cluster.create_topic("orders", partitions=PARTITIONS)
+        await write(cluster, b"interim")
+        interim.append(await cluster.read_all("orders", PARTITIONS))
+
     async def lost() -> None:
         await has_the_good_state(cluster)
+        assert [await cluster.read_all("orders-interim", PARTITIONS)] == interim
         await saved(cluster)
         cluster.kill(*cluster.node_ids)
         for place in cluster.places:
@@ -75,6 +84,7 @@ async def test_a_topic_and_a_lost_cluster_come_back(new_site: ClusterFactory, tm
             each.unlink()
 
     steps = {"first-point": first_point, "wrong-records": wrong_records, "lost": lost, "damage": damage}
+    steps["created-again"] = created_again
     runner = Runner(cluster, tmp_path / "page", lambda node_id: {**names(cluster, node_id), **own}, steps=steps)
     for name in ("backup-and-restore", "backup-is-old"):
         await runner.run((RUNBOOKS / f"{name}.md").read_text(encoding="utf-8"))

@@ -27,7 +27,7 @@ from raftkafka.cli.live_line import LiveLine
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.output import as_json, counted, say, show
 from raftkafka.model.api.backup import DescribeBackupResponse, VerifyBackupResponse
-from raftkafka.model.backup import RestoreReport, RestoreState
+from raftkafka.model.backup import AT_NEWEST, RestoreReport, RestoreState
 from raftkafka.model.disk_room import size_text
 from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -137,12 +137,17 @@ def list_points(shows_all: bool, bootstrap_server: str, timeout_ms: int, json: b
 
 @backup.command()
 @_at_option
+@click.option("--newest", is_flag=True, help="Use the newest complete point, whatever its time.")
 @source_options
-def verify(at: int | None, bootstrap_server: str, timeout_ms: int, json: bool, **options: Any) -> int:
+def verify(at: int | None, newest: bool, bootstrap_server: str, timeout_ms: int, json: bool, **options: Any) -> int:
     """Read and check all that the points need.
 
-    With --at, it goes back from that point to the first sound one. Exits with 1 if an object is missing or damaged.
+    With --at or --newest, it checks that point, and goes back only until one is sound. Exits with 1 if an object is
+    missing or damaged.
     """
+    if newest and at is not None:
+        raise click.UsageError("choose either --at or --newest", click.get_current_context())
+    at_ms = AT_NEWEST if newest else _at_ms(at)
     source = source_of(**options)
 
     def on_progress(so_far: VerifyBackupResponse) -> None:
@@ -150,7 +155,7 @@ def verify(at: int | None, bootstrap_server: str, timeout_ms: int, json: bool, *
         live.report(f"{points} checked, {size_text(so_far.checked_bytes)} read")
 
     async def run(admin: Admin) -> VerifyBackupResponse:
-        return await admin.verify_backup(source, at_ms=_at_ms(at), on_progress=on_progress)
+        return await admin.verify_backup(source, at_ms=at_ms, on_progress=on_progress)
 
     with closing(LiveLine()) as live:
         result = ask(bootstrap_server, timeout_ms, run)

@@ -14,6 +14,7 @@ from typing import Final
 
 from raftkafka.broker.backup.reader import BackupReader, Catalog
 from raftkafka.metadata.decide.restores import restorable
+from raftkafka.model.backup import AT_NEWEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.listing import some
 from raftkafka.model.slices import sliced
@@ -142,7 +143,7 @@ def choose_point(ids: Sequence[PointId], at_ms: int, *, allows_partial: bool = F
     usable = usable_points(ids, allows_partial=allows_partial)
     if not usable:
         raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, "the backup has no complete point; --partial accepts another one")
-    if at_ms < 0:
+    if at_ms < 0 or at_ms == AT_NEWEST:
         return usable[-1]
     early_enough = [each for each in usable if each.time_ms <= at_ms]
     if not early_enough:

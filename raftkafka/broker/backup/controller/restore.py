@@ -49,7 +49,10 @@ _log = logging.getLogger("raftkafka.backup")
 RETRIES: Final = Backoff(first_s=0.2, max_s=2.0)
 CREATION_PAUSE_S: Final = 0.1
 """The pause after each decision that creates topics."""
-_GAPS_NOTE: Final = "records that are missing, because objects are lost or damaged; transactions open there are aborted"
+_GAPS_NOTE: Final = (
+    "records that are missing, because objects are lost or damaged; a committed transaction may be torn, since its "
+    "other records are there, and transactions open at a gap are aborted"
+)
 
 
 class _Targets(NamedTuple):

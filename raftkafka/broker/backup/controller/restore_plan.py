@@ -208,10 +208,24 @@ async def _point_with_topic(
     image = context.store.image
     if backup.prefix != image.claim.prefix and image.backup.saved.point:
         notes.append("the topic comes from another cluster's backup; --cluster chooses the backup")
-    if before_deletions:
-        deleted_after = time_of(before_deletions[-1])
-        notes.append(f"an earlier topic of this name was deleted after {deleted_after}; --at selects it")
+    earlier = await _newest_with_topic(reader, backup, before_deletions, request.topic)
+    if earlier is not None:
+        notes.append(f"an earlier topic of this name was deleted after {time_of(earlier)}; --at selects it")
     return point, notes
+
+
+async def _newest_with_topic(
+    reader: BackupReader, backup: Catalog, ids: Sequence[PointId], name: str
+) -> PointId | None:
+    """The last of these restore points from which the topic can be restored. That of a cancelled restore cannot."""
+    for point_id in reversed(ids):
+        try:
+            point = await reader.point(backup.prefix, point_id)
+        except BadObjectError:
+            continue
+        if await in_slices(restorable, point.image, name):
+            return point_id
+    return None
 
 
 def _points_before_deletions(backup: Catalog, chosen: Point, request: RestoreBackup) -> list[PointId]:

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 import pytest
 
+from raftkafka.broker.backup.controller.point_choice import choose_point
 from raftkafka.cli.backup import command, following
 from raftkafka.cli.backup.source import source_of
 from raftkafka.cli.consume.times import Time
@@ -17,6 +18,7 @@ from raftkafka.metadata.decide.restores import SAVED_VALUE
 from raftkafka.model.api import backup as api
 from raftkafka.model.backup import RestoreReport, RestoreState
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.storage.backup.names import PointId
 
 PLAN = RestoreReport(cluster_id="c", time_ms=1_700_000_000_123, topics=1, partitions=2, notes=("fewer replicas",))
 RUNNING = api.DescribedRestore(restore_id="", state=RestoreState.RUNNING, topic="", new_name="", report=PLAN)
@@ -174,3 +176,21 @@ def test_bad_input_gets_one_line_and_sends_nothing(controller, tmp_path, monkeyp
     assert said in line
     assert "made-up" not in line
     assert controller.requests == []
+
+
+def test_the_newest_point_is_verified_whatever_its_time(controller, monkeypatch):
+    asked = []
+
+    async def verify_backup(source, *, at_ms, on_progress):
+        asked.append(at_ms)
+        return api.VerifyBackupResponse(is_done=True)
+
+    monkeypatch.setattr(controller, "verify_backup", verify_backup)
+    assert main(["backup", "verify", "--newest", "--at", "1s"]) == 2
+    assert main(["backup", "verify", "--newest"]) == 0
+    ids = [
+        PointId(number=1, time_ms=900, token=0, is_complete=True),
+        PointId(number=2, time_ms=500, token=0, is_complete=True),
+        PointId(number=3, time_ms=950, token=0, is_complete=False),
+    ]
+    assert [choose_point(ids, each).number for each in asked] == [2]
