@@ -33,7 +33,8 @@ def client_of(bootstrap_server: str, timeout_ms: int, *, server_properties: str 
     from raftkafka.cli.security import client_options
     from raftkafka.client.admin.admin import Admin
 
-    options = client_options()
+    # A node's login uses nothing of the client's properties, so their files need not be readable.
+    options = client_options() if server_properties is None else {}
     if server_properties is not None:
         from raftkafka.cli.as_node import as_node
 

@@ -195,7 +195,7 @@ def remove_voter(node_id: int, bootstrap_server: str, server_properties: str | N
     If the node is the controller, the other voters elect a new one.
     """
     with_admin(bootstrap_server, timeout_ms, lambda admin: admin.remove_voter(node_id), server_properties)
-    line(f"node {node_id} is not a voter")
+    line(f"node {node_id} is no longer a voter")
 
 
 @cluster.command()

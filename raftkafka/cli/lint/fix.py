@@ -66,7 +66,7 @@ def fix_files(
     written = (
         _write(changed, contents, secret if repaired.needs_secret else None) if is_complete and not dry_run else {}
     )
-    if written and directory is not None:
+    if written and directory is not None and repaired.certified:
         _issue(directory, repaired.certified)
     if json:
         as_json(_document(found, repaired, left, written))

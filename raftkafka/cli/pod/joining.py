@@ -105,4 +105,4 @@ async def _settle_vote(admin: Admin, release: Release, node_id: int) -> None:
         say(f"node {node_id} is a voter")
     elif node_id >= release.voters and votes:
         await admin.remove_voter(node_id)
-        say(f"node {node_id} is not a voter")
+        say(f"node {node_id} is no longer a voter")

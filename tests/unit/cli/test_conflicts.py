@@ -121,3 +121,12 @@ def test_the_servers_must_name_the_node_whose_settings_are_used(tmp_path, capsys
     file.write_text(f"node.id=1\nlog.dirs={tmp_path}\nlisteners=PLAINTEXT://127.0.0.1:19092\n")
     assert main(["user", "list", f"--server-properties={file}", f"--bootstrap-server=localhost:{port}"]) == 1
     assert message in capsys.readouterr().err
+
+
+def test_a_login_as_a_node_needs_no_file_that_the_client_properties_name(tmp_path, capsys, monkeypatch):
+    file, client = tmp_path / "node", tmp_path / "client"
+    file.write_text(f"node.id=1\nlog.dirs={tmp_path}\nlisteners=PLAINTEXT://127.0.0.1:19092\n")
+    client.write_text(f"security.protocol=SSL\nssl.ca.location={tmp_path}/missing.pem\n")
+    monkeypatch.setenv("RK_COMMAND_CONFIG", str(client))
+    assert main(["user", "list", f"--server-properties={file}"]) == 1
+    assert "has no cluster.secret.file" in capsys.readouterr().err

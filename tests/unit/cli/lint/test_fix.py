@@ -93,3 +93,14 @@ def test_json_has_the_same(files, capsys):
 def test_wrong_usage(files, options, capsys):
     assert main(["lint", str(files[0]), *options]) == 2
     assert capsys.readouterr().err.count("\n") == 1
+
+
+def test_certificates_are_not_announced_if_none_are_needed(tmp_path, capsys):
+    files = [tmp_path / f"server-{each}.properties" for each in (1, 2)]
+    for at, file in enumerate(files, 1):
+        file.write_text(f"broker.id={at}\nlisteners=PLAINTEXT://127.0.0.1:909{at}\n")
+    assert fix(files, "--certs", str(tmp_path / "certs"), "--address=1=127.0.0.1", "--address=2=127.0.0.1") == 0
+    out, err = capsys.readouterr()
+    assert "2 files written" in out
+    assert "--certs has no effect" in err
+    assert "has the certificates" not in err
