@@ -248,12 +248,14 @@ class Assessment:
     def with_store(
         self, tiers: DescribeTiersResponse | None, backup: DescribeBackupResponse | None = None
     ) -> Assessment:
-        """Add the oldest problem with the object store, and a late backup. Neither is a reason to keep a node running."""
+        """Add the claim's problem or else the store's oldest, and a late backup. Neither is a reason to keep a node running."""
         risks = list(self.risks)
         # A round also fails for causes outside the store, such as a partition without a leader.
         if problems := [each for each in (tiers.problems if tiers else ()) if each.work != "backup"]:
-            nodes, oldest = {each.node_id for each in problems}, max(problems, key=lambda each: each.age_ms)
-            kind, detail = RiskKind.STORE_FAILING, f"{oldest.work}: {oldest.text}"
+            nodes = {each.node_id for each in problems}
+            # Other work waits for the claim, and only the controller knows why a takeover is refused.
+            first = max(problems, key=lambda each: (each.work == "claim", each.age_ms))
+            kind, detail = RiskKind.STORE_FAILING, f"{first.work}: {first.text}"
             risks.append(Risk(kind=kind, action=Action.CHECK_STORE, waits_for=tuple(sorted(nodes)), detail=detail))
         is_late = backup and backup.is_enabled and not 0 <= backup.complete_age_ms <= 3 * backup.interval_ms + 30_000
         if backup and (backup.problem or is_late):

@@ -7,7 +7,7 @@
 | upload the new batches | `upload`, `extent_merge` | `upload` |
 | write a restore point | `point_chain` | |
 | tell garbage from what is needed | `live_objects` | |
-| find lost objects | `object_check`, `loss_search` | `upload`, by `repair_requests` |
+| find lost objects | `object_check`, `loss_search`, `store_doubts` | `upload`, by `repair_requests` |
 | list and verify | `list_backups`, `verification`, `damage_check` | |
 | plan a restore | `point_choice`, `restore_plan`, `restore_start` | |
 | carry it out | `restore`, `restore_fill`, `group_offsets` | `restore_fill`, `restored_log`, `group_offsets` |

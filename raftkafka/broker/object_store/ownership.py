@@ -19,6 +19,7 @@ from typing import Final, NamedTuple
 from raftkafka.broker.controller.queue import Decide
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.object_store.claim_advice import ClaimAdvice
 from raftkafka.metadata.commands import Command, SetClaim
 from raftkafka.metadata.decide import Decision
 from raftkafka.model.api import Response
@@ -28,8 +29,6 @@ from raftkafka.ports.object_store import ObjectStore, StoreError
 from raftkafka.storage.tier import names
 
 UNCONFIRMED: Final = "the controller has not confirmed yet that this cluster owns its objects"
-MISSING: Final = "none"
-"""Stands for the token in `object.store.takeover` if there is no object `owner`."""
 CHECK_S: Final = 30.0
 """A node that uploads reads the object `owner` this often. It also waits this long for the cluster's first claim."""
 CHECK_AGAIN_S: Final = 1.0
@@ -60,6 +59,7 @@ class Owner:
         random: Random,
         *,
         write_gap_s: float = 0.0,
+        takeover: str = "",
     ) -> None:
         """`submit` commits a decision through Raft, and raises ApiError unless this node is the controller.
 
@@ -80,6 +80,11 @@ class Owner:
         self._checked_at = float("-inf")
         self._check_failure: str | None = None
         """Why the last check of the store has failed, or None."""
+        self.advice = ClaimAdvice(takeover)
+        self.mismatches = 0
+        """How often this node has found an unknown token as the controller. Each time, the store may be another one."""
+        self._refusals: dict[tuple[int, str], str] = {}
+        """What replaces the general advice, for at most one controller epoch and token."""
 
     # On the controller
 
@@ -104,12 +109,19 @@ class Owner:
                 self._last_renewal = _Verdict(controller_epoch=epoch, why_not=str(error))
                 raise
             self._verdict = self._last_renewal = _Verdict(controller_epoch=epoch, why_not=None)
+            self._refusals = {}
             runner.progressed()
 
     async def confirm(self) -> None:
         """Renew the claim unless this controller has done so. Raises as `renew`."""
         if self.why_not() is not None:
             await self.renew()
+
+    def refuse(self, token: str, why_not: str) -> None:
+        """Give this reason to all work that waits for the claim, for as long as the store has `token`."""
+        epoch = self._metadata.image.controller_epoch
+        self._refusals = {(epoch, token): why_not}
+        self._verdict = self._last_renewal = _Verdict(controller_epoch=epoch, why_not=why_not)
 
     def new_token(self) -> str:
         """128 random bits, in hexadecimal."""
@@ -168,6 +180,7 @@ class Owner:
             if token == claim.token:
                 return version
             if token != claim.previous:
+                self.mismatches += 1
                 why_not = self._explain_unknown_token(claim, token)
                 self._verdict = _Verdict(controller_epoch=epoch, why_not=why_not)
                 # The token may only be that of this cluster's next controller. This commit then raises ApiError.
@@ -250,19 +263,8 @@ class Owner:
 
     def _explain_unknown_token(self, claim: Claim, token: str) -> str:
         """The cause and the remedy, for the operator. An empty token means that the object is missing."""
-        url = self._store.describe(_owner_name(claim))
-        if not token:
-            return (
-                f"{url} is missing; all nodes need the same object.store.url, and it must have the cluster's objects; "
-                f"if only that object is lost, set object.store.takeover=keep:{MISSING}"
-            )
-        return (
-            f"{url} names another cluster with the same origin, or is an outdated copy; after a move, set "
-            "object.store.url back and follow the runbook move-to-another-bucket; if this cluster is a rehearsal, it "
-            "needs no change; if it is the original, stop the copy now, which can delete its history; only if "
-            f"the other cluster is gone for good, set object.store.takeover to adopt:{token} to continue its history, "
-            f"or to keep:{token} to continue this one's, after reading in the runbook object-store what each deletes"
-        )
+        refusal = self._refusals.get((self._metadata.image.controller_epoch, token))
+        return refusal or self.advice.text(self._store.describe(_owner_name(claim)), token)
 
 
 def _knows(claim: Claim, token: str) -> bool:

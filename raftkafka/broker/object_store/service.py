@@ -22,7 +22,7 @@ from raftkafka.broker.object_store.garbage_collection import GarbageCollector
 from raftkafka.broker.object_store.local_starts import local_starts
 from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import UNCONFIRMED, Owner
-from raftkafka.broker.object_store.takeover import TakeoverRefusedError, take_over
+from raftkafka.broker.object_store.takeover import TakeoverRefusedError, propose, take_over
 from raftkafka.broker.requests.services import Services
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.changes import Changes
@@ -59,7 +59,10 @@ class StoreService(Service):
         )
         is_bucket = bool(settings.url) and not settings.url.startswith("file:")
         write_gap_s = BUCKET_WRITE_GAP_S if is_bucket else 0.0
-        self.owner = Owner(store, metadata, services.controller.submit, random, write_gap_s=write_gap_s)
+        self.owner = Owner(
+            store, metadata, services.controller.submit, random, write_gap_s=write_gap_s, takeover=settings.takeover
+        )
+        self.owner.advice.note(metadata.image.claim)
         self.garbage_collector = GarbageCollector(
             objects=self.objects,
             owner=self.owner,
@@ -106,6 +109,7 @@ class StoreService(Service):
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         """Have the claim renewed at once when the store is first needed, and when the controller changes."""
+        self.owner.advice.note(image.claim)
         if not self._is_needed:
             self._is_needed = bool(image.claim.prefix) or _has_new_tiered_topic(image, changes)
             if self._is_needed:
@@ -146,7 +150,7 @@ class StoreService(Service):
             has_met_other_owner = self.owner.why_not() not in (None, UNCONFIRMED)
             if self._takeover and has_met_other_owner:
                 await take_over(self.objects, self.owner, self._metadata.image, self._takeover, self._local_starts)
-            await self.owner.renew()
+            await self._renew()
         except TakeoverRefusedError:
             self._claim_has_failed = False  # Each attempt reads all indexes, so it is not repeated early.
             raise
@@ -154,6 +158,15 @@ class StoreService(Service):
             _leave_problem_as_it_is()
             return
         self._claim_has_failed = False
+
+    async def _renew(self) -> None:
+        mismatches = self.owner.mismatches
+        try:
+            await self.owner.renew()
+        except StoreError:
+            if self.owner.mismatches > mismatches:
+                await propose(self.objects, self.owner, self._metadata.image, self._local_starts)
+            raise
 
     def _claim_pause_s(self) -> float:
         """Uploads wait for a first claim and for a takeover, so these are retried soon."""

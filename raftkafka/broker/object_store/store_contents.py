@@ -13,6 +13,7 @@ from typing import Final
 
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.object_store.objects import Objects, key_of
+from raftkafka.model.fields import INT64_MAX
 from raftkafka.model.ids import Offset, TopicIdPartition
 from raftkafka.model.tiers import Head
 from raftkafka.ports.object_store import BadObjectError
@@ -43,12 +44,15 @@ class StoreContents:
                     self._note_manifest(name)
             runner.progressed()
 
-    async def gaps_of(self, head: Head) -> list[Entry]:
-        """The remote segments and pages of a head that are missing or damaged, in order. A lost manifest is one gap."""
+    async def gaps_of(self, head: Head, *, before: int = INT64_MAX) -> list[Entry]:
+        """The remote segments and pages of a head that are missing or damaged, in order. A lost manifest is one gap.
+
+        Those that begin at `before` or later are left out.
+        """
         if not head.manifest:
             return []
         whole = Entry(head.manifest, head.start, head.end, head.size_bytes, head.max_timestamp, head.max_timestamp)
-        return await self._gaps_of_listing(whole, head.start)
+        return await self._gaps_of_listing(whole, head.start, before)
 
     def _note_manifest(self, name: str) -> None:
         parsed = names.parse(name)
@@ -59,16 +63,16 @@ class StoreContents:
             self.newest = []
         self.newest.append(name)
 
-    async def _gaps_of_listing(self, listing: Entry, start: Offset) -> list[Entry]:
+    async def _gaps_of_listing(self, listing: Entry, start: Offset, before: int) -> list[Entry]:
         try:
             content = await self._objects.get(f"{self.directory}/{listing.name}", formats.decode_manifest)
         except BadObjectError:
             return [listing]
-        entries = list(formats.after(content.entries, start))
+        entries = [each for each in formats.after(content.entries, start) if each.start < before]
         gaps: list[Entry] = []
         for page in entries:
             if page.is_page:
-                gaps += await self._gaps_of_listing(page, start)
+                gaps += await self._gaps_of_listing(page, start, before)
         return gaps + await self._lost_among([each for each in entries if not each.is_page], start)
 
     async def _lost_among(self, segments: Sequence[Entry], start: Offset) -> list[Entry]:
@@ -81,6 +85,7 @@ class StoreContents:
                     raise answer
                 if not answer:
                     lost.append(segment)
+            runner.progressed()
         return lost
 
     async def _has(self, segment: Entry, start: Offset) -> bool:
@@ -88,5 +93,6 @@ class StoreContents:
             index = await self._objects.get(f"{self.directory}/{segment.name}", formats.decode_index)
         except BadObjectError:
             return False
-        blocks = {block.part: block for block in formats.after(index.blocks, start)}
+        # After a repair, the entry may end before its index does.
+        blocks = {block.part: block for block in formats.after(index.blocks, start) if block.start < segment.end}
         return all(key_of(self.directory, segment, block).name in self._names for block in blocks.values())

@@ -20,8 +20,9 @@ from typing import Final, NamedTuple
 from zlib import crc32
 
 from raftkafka.broker.jobs import runner
+from raftkafka.broker.object_store.claim_advice import CHECKSUM_DIGITS, NO_TOKEN, names_token, outdated_copy
 from raftkafka.broker.object_store.objects import Objects
-from raftkafka.broker.object_store.ownership import MISSING, Owner
+from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.object_store.store_contents import StoreContents
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.commands import AdoptHead, SkipProducerIds
@@ -36,9 +37,6 @@ SKIPPED_IDS: Final = 1 << 32
 """The adopted records have producers that this cluster does not know. A new one must not pass for one of them."""
 PARTITIONS_NAMED: Final = 10
 """A refusal names at most so many partitions."""
-CHECKSUM_DIGITS: Final = 8
-NO_TOKEN: Final = "0" * 32
-"""Stands for a missing token in a *waiver*: the token and a checksum of the gaps, with which the operator accepts those."""
 
 LocalStarts = Callable[[Sequence[str]], Awaitable[Mapping[tuple[str, int], Offset]]]
 """Returns the first offset on each leader's disk for the named topics, by topic and partition. Silent leaders are left out."""
@@ -67,8 +65,44 @@ async def take_over(objects: Objects, owner: Owner, image: Image, order: str, lo
     """
     mode, _, ordered = order.partition(":")
     stored_token, _ = await owner.read(image.claim)
-    if ordered != (stored_token or MISSING) and ordered[:-CHECKSUM_DIGITS] != (stored_token or NO_TOKEN):
+    if not names_token(order, stored_token):
         return
+    try:
+        await _carry_out(objects, owner, image, local_starts, mode=mode, ordered=ordered, stored_token=stored_token)
+    except TakeoverRefusedError as refusal:
+        owner.refuse(stored_token, str(refusal))
+        raise
+
+
+async def propose(objects: Objects, owner: Owner, image: Image, local_starts: LocalStarts) -> None:
+    """If the store is an outdated copy, raise TakeoverRefusedError with the order that would be accepted, and its cost.
+
+    This saves the operator the restarts that would only tell the waiver. Also raises StoreError.
+    """
+    token, _ = await owner.read(image.claim)
+    if token in (image.claim.token, image.claim.previous) or not owner.advice.awaits_order(token):
+        return
+    incomplete = await _plan_all(objects, image, adopts=False)
+    lacking = await _beyond_repair(incomplete, local_starts)
+    remedy = f"set object.store.takeover=keep:{token}"
+    if lacking:
+        waiver = _waiver(token, "keep", incomplete)
+        remedy = f"set object.store.takeover=keep:{waiver}, which accepts that the store lacks records of {lacking}"
+    why_not = outdated_copy(objects.store.describe(f"{image.claim.prefix}/{names.OWNER}"), remedy)
+    owner.refuse(token, why_not)
+    raise TakeoverRefusedError(why_not)
+
+
+async def _carry_out(
+    objects: Objects,
+    owner: Owner,
+    image: Image,
+    local_starts: LocalStarts,
+    *,
+    mode: str,
+    ordered: str,
+    stored_token: str,
+) -> None:
     adopts = mode == "adopt"
     if adopts and not stored_token:
         await _require_objects(objects, image.claim.prefix)
@@ -113,6 +147,19 @@ async def _require_local_records(
     objects: Objects, incomplete: list[_Plan], local_starts: LocalStarts, waiver: str
 ) -> None:
     """Raise TakeoverRefusedError unless the leaders can fill all gaps from their disks."""
+    lacking = await _beyond_repair(incomplete, local_starts)
+    if lacking:
+        raise TakeoverRefusedError(
+            f"object.store.takeover is refused, because {objects.store.describe(objects.prefix())} lacks records of "
+            f"{lacking}; set object.store.url to the store that has them, or stop the nodes and copy all objects again; "
+            f"if no store has them, see the runbook object-store, which needs the waiver {waiver}"
+        )
+
+
+async def _beyond_repair(incomplete: list[_Plan], local_starts: LocalStarts) -> str:
+    """The partitions and offsets that no leader is known to have on its disk, or an empty text."""
+    if not incomplete:
+        return ""
     starts = await local_starts(sorted({each.topic for each in incomplete}))
     at_risk: list[str] = []
     for plan in incomplete:
@@ -126,18 +173,13 @@ async def _require_local_records(
         elif local_start is None:
             at_risk.append(f"{name} (no leader answers) {lacking}")
         elif local_start > first:
-            at_risk.append(f"{name} (on disk from offset {local_start}) {lacking}")
-    if not at_risk:
-        return
+            end = max([min(each.end, local_start) for each in plan.gaps if each.start < local_start])
+            at_risk.append(f"{name} (on disk from offset {local_start}) between offsets {first} and {end - 1}")
 
     named = ", ".join(at_risk[:PARTITIONS_NAMED])
     if len(at_risk) > PARTITIONS_NAMED:
         named += f" and {len(at_risk) - PARTITIONS_NAMED} more"
-    raise TakeoverRefusedError(
-        f"object.store.takeover is refused, because {objects.store.describe(objects.prefix())} lacks records of {named}; "
-        "set object.store.url to the store that has them, or stop the nodes and copy all objects again; if no store "
-        f"has them, see the runbook object-store, which needs the waiver {waiver}"
-    )
+    return named
 
 
 async def _plan_all(objects: Objects, image: Image, *, adopts: bool) -> list[_Plan]:

@@ -23,7 +23,7 @@ Advice = tuple[object, ...]
 """Its kind, and what sets it apart from others of that kind."""
 Remedy = Callable[[], Awaitable[None]]
 
-TAKEOVER: Final = re.compile(r"\b(?:adopt|keep):(?:none|[0-9a-f]{32})\b")
+TAKEOVER: Final = re.compile(r"\b(?:adopt|keep):(?:none|[0-9a-f]{32}|[0-9a-f]{40})\b")
 WAIVER: Final = re.compile(r"needs the waiver ([0-9a-f]+)")
 RIGHT_STORE: Final = re.compile(r"need the same object\.store\.url|set object\.store\.url (?:back|to the store)")
 PUT_BACK: Final = re.compile(r"put (?:it|the objects) back|copy all objects again")
@@ -67,7 +67,8 @@ class Remedies:
         for node, text in site.messages():
             for order in TAKEOVER.findall(text):
                 if order.startswith(self.modes):
-                    yield ("takeover", order), partial(self.take_over, order)
+                    kind = "a waiver" if "which accepts" in text else ""
+                    yield ("takeover", order), partial(self.take_over, order, kind=kind)
             if RIGHT_STORE.search(text) and self.strays():
                 yield ("store", len(site.stores)), self.connect_right_store
             if PUT_BACK.search(text) and self.spare:
@@ -79,8 +80,8 @@ class Remedies:
                 place, before = TopicPartition(found[1], int(found[2])), int(found[3])
                 if not self._is_kept_by_a_follower(place, before):
                     yield ("delete", found.groups()), partial(self._delete_records, place, before)
-            if (found := WAIVER.search(text)) and "to be adopted" not in text:
-                mode, _, _ = node.settings.object_store.takeover.partition(":")
+            mode, _, _ = node.settings.object_store.takeover.partition(":")
+            if mode and (found := WAIVER.search(text)) and "to be adopted" not in text:
                 yield ("waiver", found[1]), partial(self.take_over, f"{mode}:{found[1]}", kind="a waiver")
 
     def _is_kept_by_a_follower(self, place: TopicPartition, before: int) -> bool:

@@ -35,3 +35,10 @@ def test_a_late_backup_is_one_warning_that_lets_nodes_stop(changes, detail):
     found = SOUND.with_store(tiers, replace(FRESH, **changes))
     assert [(it.kind, it.kind.severity, it.detail) for it in found.risks] == [(RiskKind.BACKUP_OLD, "warning", detail)]
     assert found.verdict(1) is StopVerdict.SAFE
+
+
+def test_the_problem_of_the_claim_is_shown_before_older_ones():
+    waiting = TierProblem(node_id=1, work="upload", text="it waits", age_ms=9_000)
+    refused = TierProblem(node_id=2, work="claim", text="it is refused", age_ms=1)
+    (risk,) = SOUND.with_store(DescribeTiersResponse(problems=(waiting, refused))).risks
+    assert risk.detail == "claim: it is refused"

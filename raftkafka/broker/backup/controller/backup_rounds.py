@@ -23,7 +23,8 @@ from raftkafka.broker.backup.controller.live_objects import LiveObjects
 from raftkafka.broker.backup.controller.object_check import SUBJECT, ObjectCheck
 from raftkafka.broker.backup.controller.point_chain import PointChain
 from raftkafka.broker.backup.controller.round_requests import Outcome, RoundRequests
-from raftkafka.broker.backup.controller.trail_edits import before_damage, dated, unsaved_note, with_merged
+from raftkafka.broker.backup.controller.store_doubts import StoreDoubts
+from raftkafka.broker.backup.controller.trail_edits import dated, unsaved_note, with_merged
 from raftkafka.broker.backup.controller.upload import Uploads, ask_for_repair
 from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.controller.context import ControllerContext
@@ -37,10 +38,8 @@ from raftkafka.metadata.image import Image
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import BACKUP
 from raftkafka.model.kafka_types import fitted
-from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import StoreError
 from raftkafka.ports.peer import MERGES, SAVES
-from raftkafka.storage.backup import names
 from raftkafka.storage.backup.points import Trails
 
 PROBLEM: Final = ProblemKey(TaskKind.BACKUP_ROUNDS)
@@ -70,14 +69,13 @@ class Rounds:
         self._now = asyncio.get_running_loop().time
         self._problems = node_problems()
         self._chain = PointChain(context, services, object_store, reader)
+        self._doubts = StoreDoubts(context, services, object_store, self._chain)
         self.requests = RoundRequests()
 
         self._trails: Trails = {}
         """What is uploaded so far. After a failed round, this is more than the newest restore point has."""
         self._cut_image = Image.empty()
         """The metadata of the last cut, whose restore point may be yet to come."""
-        self._damaged: set[str] = set()
-        """The names of the objects that the next round must do without."""
         self._uploading = 0
         """The number of partitions that a long round has yet to upload. It is 0 in other rounds."""
         self._round_began = 0.0
@@ -142,10 +140,7 @@ class Rounds:
 
     def replace_damaged(self, prefix: str, damaged: Collection[str]) -> None:
         """Let the next round upload again what these objects held. It also does without the current ledger."""
-        newest = self._chain.newest
-        if newest is not None:
-            self._damaged.update(damaged)
-            self._damaged.update(names.name_of(prefix, part) for part in newest.ledger.parts)
+        self._doubts.replace_damaged(prefix, damaged)
 
     # Timing and reporting
 
@@ -171,6 +166,7 @@ class Rounds:
             self._report(problem)
         finally:
             self._uploading = 0
+            self.requests.is_uploading = False
         self.requests.end_round(await self._outcome(problem, number_before))
         if retries_soon:
             self._period_s = min(self._period_s, RETRY_S)
@@ -182,7 +178,9 @@ class Rounds:
         if saved.number > number_before:
             problem += await in_slices(unsaved_note, self._trails, self._cut_image)
         noted = self._problems.get(PROBLEM)
-        return Outcome(problem=fitted(problem), is_lasting=noted is not None and self._now() >= noted.counts_from)
+        is_old = noted is not None and self._now() >= noted.counts_from
+        is_lasting = is_old and not await in_slices(self._doubts.awaits_repairs)
+        return Outcome(problem=fitted(problem), is_lasting=is_lasting)
 
     def _pause_s(self) -> float:
         """The rest of the period. Even a round that took longer is followed by a tenth of it."""
@@ -207,6 +205,7 @@ class Rounds:
                 return f"it needs feature level {BACKUP}; run rk cluster upgrade"
         if self._needs_loading(image):
             self._trails = await self._chain.load()
+            await in_slices(self._doubts.inherit, self._trails)
         if self._settings.backup_enable:
             return await self._save_cluster()
 
@@ -224,7 +223,8 @@ class Rounds:
         """Cut, upload and write a restore point. Return why it is partial, if so."""
         began_ms = self._clock.now_ms()
         # This comes before the cut, because a merge's copy of a compacted log fits only later ends.
-        await in_slices(self._revise_trails)
+        await in_slices(self._take_merged)
+        self._trails = await self._doubts.without_losses(self._trails)
         cut = await self._take_cut()
         self._cut_image = cut.image
 
@@ -237,7 +237,10 @@ class Rounds:
             self._trails = uploads.trails  # After a failure, the next round continues these.
         self._trails = await in_slices(dated, uploads.trails, began_ms)
 
-        problem = cut.problem or uploads.problem
+        self.requests.is_uploading = cut.problem is None and uploads.problem is None  # The search is worth the wait.
+        lacking = await self._doubts.why_incomplete(cut.image, self._trails)
+        self.requests.is_uploading = False
+        problem = cut.problem or uploads.problem or lacking
         await self._write_point(cut, self._trails, is_complete=problem is None)
         if self._merge_generation is None and self._chain.last_number % MERGE_EVERY == 0:
             self._merge_generation = self._chain.next_number
@@ -266,6 +269,7 @@ class Rounds:
                 uploads.generation = self._chain.next_number
 
     async def _write_point(self, cut: Cut, trails: Trails, *, is_complete: bool) -> None:
+        trails = await in_slices(self._doubts.marked, trails)
         await self._chain.append(cut, trails, is_complete=is_complete, merge_generation=self._merge_generation)
 
     # Changes of the trails between rounds
@@ -279,20 +283,10 @@ class Rounds:
         finally:
             self._merged = merged  # Even a failed merge has a result, so that the next one can begin.
 
-    def _revise_trails(self) -> None:
-        """Take over the extents of a finished merge, and drop those in damaged objects. May pause."""
-        trails = self._trails
-        damaged = {names.parse_object(name) for name in self._damaged}
-        self._damaged = set()
-
+    def _take_merged(self) -> None:
+        """Take over the extents of a finished merge. May pause."""
         merged = self._merged
         if merged is not None:
             self._merge_generation = None
             self._merged = None
-            trails = with_merged(trails, merged)
-
-        if damaged:
-            trails = {key: before_damage(trail, damaged) for key, trail in sliced(trails.items())}
-        if not damaged.isdisjoint(self._chain.ledger.parts):
-            self._chain.drop_ledger()
-        self._trails = trails
+            self._trails = with_merged(self._trails, merged)

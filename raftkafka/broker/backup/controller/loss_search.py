@@ -123,7 +123,8 @@ class LossSearch:
             except BadObjectError:
                 gaps = [_Gap(name=full_name, start=start, end=end)]
             self._gaps[full_name] = tuple(gaps)
-        return self._gaps[full_name]
+        # After a repair, an entry may end before its index does.
+        return [gap for gap in self._gaps[full_name] if gap.start < end]
 
     async def _gaps_below_listing(self, directory: str, full_name: str) -> Iterable[_Gap]:
         # This avoids the node's cache, which proves nothing about the store and is there for the consumers.

@@ -26,7 +26,7 @@ from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import BadObjectError, StoreError
 from raftkafka.storage.backup import names
 from raftkafka.storage.backup.names import PointId
-from raftkafka.storage.backup.points import Point
+from raftkafka.storage.backup.points import Ledger, Point, Trails
 from raftkafka.storage.tier.names import OWNER, TOPICS
 
 SUBJECT: Final = "the check of its objects"
@@ -119,12 +119,12 @@ class ObjectCheck:
             runner.progressed()
 
     async def _replace_own_objects(self, prefix: str, listed_for: Point, listing: Listing) -> None:
-        needed = await in_slices(_needed_by, prefix, listed_for)
+        needed = await in_slices(needed_by, prefix, listed_for.ledger, listed_for.trails)
         unlisted = await in_slices(lambda: {name for name in sliced(needed) if name not in listing})
         # An object that the backup has dropped during the listing is rightly missing.
         newest = self._chain.newest
         if unlisted and newest is not None:
-            missing = unlisted & await in_slices(_needed_by, prefix, newest)
+            missing = unlisted & await in_slices(needed_by, prefix, newest.ledger, newest.trails)
             if missing:
                 self._replace(prefix, missing)
 
@@ -174,10 +174,10 @@ class ObjectCheck:
         return self._chain.newest is not None and point_id in self._chain.newest.kept
 
 
-def _needed_by(prefix: str, point: Point) -> set[str]:
+def needed_by(prefix: str, ledger: Ledger, trails: Trails) -> set[str]:
     """The names of the objects with a restore point's ledger and extents. May pause."""
-    needed = {names.name_of(prefix, part, names.LEDGER) for part in point.ledger.parts}
-    for trail in sliced(point.trails.values()):
+    needed = {names.name_of(prefix, part, names.LEDGER) for part in ledger.parts}
+    for trail in sliced(trails.values()):
         needed.update(names.name_of(prefix, extent.object_id) for extent in trail.extents() if extent.size)
     return needed
 

@@ -6,7 +6,7 @@ all its uploads have finished.
 
 Layer 3, for one term of a controller. Invariants: a restore point is written after all that it refers to, and only by the
 owner of the cluster's prefix in the store (O10). Each continues the one before, so what it drops is never needed by a later
-one (O9). Only `load` lists the store (O12).
+one (O9). Only `load` lists the restore points (O12).
 """
 
 from __future__ import annotations

@@ -34,6 +34,9 @@ class Restored:
     async def local_starts(self, topics):
         return {} if self.local_start is None else {(self.name, self.index): self.local_start}
 
+    def refuse(self, token, why_not):
+        pass
+
     def new_token(self):
         return "new"
 
@@ -85,7 +88,7 @@ async def test_a_copy_that_has_the_manifest_must_have_its_records_too(mode, suff
             tier.roll()
             await tier.upload()
         lose(tier, 2, suffix)
-        with pytest.raises(TakeoverRefusedError, match="between offsets 2 and 3"):
+        with pytest.raises(TakeoverRefusedError, match="between offsets 2 and 2"):
             await Restored(tier, tier.head, "theirs", local_start=3).adopt(mode)
         for cluster in (
             Restored(tier, tier.head, "theirs", local_start=2),

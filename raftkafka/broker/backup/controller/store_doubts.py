@@ -1,0 +1,229 @@
+"""Keeps the rounds from building on objects that the store has lost, or may have lost.
+
+Layer 3, for one term of a controller. Invariant: after a takeover, no restore point is complete until the store has been
+seen to have all that it refers to. The backup's own objects are replaced by the same round. A remote log stays *in doubt*
+until its leader has uploaded the lost records again, the objects are back, or the records are deleted.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Final, NamedTuple
+
+from raftkafka.broker.backup.controller.leader_requests import partition_name
+from raftkafka.broker.backup.controller.loss_search import Listing
+from raftkafka.broker.backup.controller.object_check import needed_by
+from raftkafka.broker.backup.controller.point_chain import PointChain
+from raftkafka.broker.backup.controller.trail_edits import before_damage
+from raftkafka.broker.backup.controller.upload import ask_for_repair
+from raftkafka.broker.controller.context import ControllerContext
+from raftkafka.broker.jobs import runner
+from raftkafka.broker.object_store.local_starts import local_starts
+from raftkafka.broker.object_store.service import StoreService
+from raftkafka.broker.object_store.store_contents import StoreContents
+from raftkafka.broker.requests.services import Services
+from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.image import Image
+from raftkafka.model.errors import ApiError
+from raftkafka.model.fields import INT64_MAX
+from raftkafka.model.ids import Offset, TopicIdPartition
+from raftkafka.model.listing import some
+from raftkafka.model.slices import sliced
+from raftkafka.model.tiers import NO_HEAD, Head
+from raftkafka.storage.backup import names
+from raftkafka.storage.backup.points import Trails
+from raftkafka.storage.tier.formats import Entry
+from raftkafka.storage.tier.names import MANIFEST
+
+AGAIN_S: Final = 30.0
+"""The gaps of an unchanged remote log are searched again after this long, because the operator may put objects back."""
+NAMED_MAX: Final = 10
+DOUBTED_MS: Final = 1
+"""A restore point gives a trail in doubt this `since_ms`, so that the next controller inherits the doubt. An earlier time is
+always true there, and only matters to compacted logs, which are never tiered."""
+
+
+class _Doubt(NamedTuple):
+    """What the last search has found in one remote log. The defaults stand for a log that was not searched yet."""
+
+    head: Head = NO_HEAD
+    searched_at: float = float("-inf")
+    gaps: Sequence[Entry] = ()
+    local_start: Offset | None = None
+    """The first offset on the leader's disk, or None if that is unknown."""
+
+    def lost_for_good(self) -> range:
+        """From the first to the last offset that both the store and the leader's disk lack. Empty if that is unknown."""
+        if self.local_start is None:
+            return range(0)
+        ends = [min(each.end, self.local_start) for each in self.gaps if each.start < self.local_start]
+        return range(max(self.gaps[0].start, self.head.start), max(ends, default=0))
+
+
+class StoreDoubts:
+    """The doubts of one controller's rounds. The methods raise StoreError or ApiError."""
+
+    def __init__(
+        self, context: ControllerContext, services: Services, object_store: StoreService, chain: PointChain
+    ) -> None:
+        self._context = context
+        self._services = services
+        self._objects = object_store.objects
+        self._owner = object_store.owner
+        self._chain = chain
+        self._now = asyncio.get_running_loop().time
+        self._damaged: set[str] = set()
+        """The names of the objects that the next round must do without."""
+        self._remote_logs: dict[TopicIdPartition, _Doubt] = {}
+        self._may_take_over = bool(context.live.file.object_store.takeover)
+        self._checked_after: int | None = None
+        """The owner's count of mismatches at the last check of everything."""
+
+    def inherit(self, trails: Trails) -> None:
+        """Take over the doubts of the last restore point. May pause."""
+        for key, trail in sliced(trails.items()):
+            if trail.head.manifest and trail.since_ms == DOUBTED_MS:
+                self._remote_logs[key] = _Doubt()
+
+    def replace_damaged(self, prefix: str, damaged: Collection[str]) -> None:
+        """Let the next round upload again what these objects held. It also does without the current ledger."""
+        newest = self._chain.newest
+        if newest is not None:
+            self._damaged.update(damaged)
+            self._damaged.update(names.name_of(prefix, part) for part in newest.ledger.parts)
+
+    async def without_losses(self, trails: Trails) -> Trails:
+        """The trails that a round may continue."""
+        if self._is_check_due():
+            await self._doubt_everything(trails)
+        return await in_slices(self._without_damage, trails)
+
+    async def why_incomplete(self, image: Image, trails: Trails) -> str | None:
+        """Search the remote logs that are in doubt, and have their leaders repair them. None if nothing is lacking."""
+        for key in list(self._remote_logs):
+            await self._search(key, image, trails)
+        if self._remote_logs:
+            await self._ask_leaders(image)
+            return await in_slices(_cause_of, image, self._remote_logs)
+        if self._is_check_due():
+            return "the store has changed during the round, so the next one checks its objects"
+        return None
+
+    def awaits_repairs(self) -> bool:
+        """Whether remote logs have gaps, and the leaders may still fill them all. May pause."""
+        doubts = list(self._remote_logs.values())
+        return bool(doubts) and not any(each.lost_for_good() for each in sliced(doubts))
+
+    def marked(self, trails: Trails) -> Trails:
+        """The trails as a restore point has them. May pause."""
+        result = dict(trails)
+        for key in sliced(self._remote_logs.keys() & trails.keys()):
+            result[key] = trails[key]._replace(since_ms=DOUBTED_MS)
+        return result
+
+    def _is_check_due(self) -> bool:
+        """Each term begins with a check, because an earlier controller may have ended right after its takeover."""
+        return self._may_take_over and self._checked_after != self._owner.mismatches
+
+    async def _doubt_everything(self, trails: Trails) -> None:
+        await self._owner.confirm()  # Until then, the store may be exchanged again.
+        mismatches = self._owner.mismatches
+        prefix = self._objects.prefix()
+        needed = await in_slices(needed_by, prefix, self._chain.ledger, trails)
+        if needed:
+            listing = Listing()
+            await listing.add(self._objects.store, f"{prefix}/{names.BACKUP}")
+            self._damaged |= await in_slices(lambda: {name for name in sliced(needed) if name not in listing})
+            if self._damaged:
+                self._chain.drop_ledger()
+        self._remote_logs = await in_slices(_all_remote_logs, self._context.store.image)
+        self._checked_after = mismatches
+
+    def _without_damage(self, trails: Trails) -> Trails:
+        """May pause."""
+        damaged = {names.parse_object(name) for name in self._damaged}
+        self._damaged = set()
+        if not damaged:
+            return trails
+        if not damaged.isdisjoint(self._chain.ledger.parts):
+            self._chain.drop_ledger()
+        return {key: before_damage(trail, damaged) for key, trail in sliced(trails.items())}
+
+    async def _search(self, key: TopicIdPartition, image: Image, trails: Trails) -> None:
+        """Bring one doubt up to date, or end it."""
+        doubt = self._remote_logs[key]
+        state = image.partition(key)
+        if state is None or not state.head.manifest:
+            del self._remote_logs[key]
+            return
+        # A trail may have followed its remote log beyond the cut.
+        trail = trails.get(key)
+        head = trail.head if trail is not None and trail.head.generation > state.head.generation else state.head
+        if head == doubt.head and self._now() < doubt.searched_at + AGAIN_S:
+            return
+
+        contents = StoreContents(self._objects, key)
+        await contents.load()
+        # Only the known gaps are searched again. A lost manifest hides all that lies before its end.
+        start = max(head.start, doubt.gaps[0].start) if doubt.gaps else head.start
+        end = doubt.gaps[-1].end if doubt.gaps else INT64_MAX
+        gaps = await contents.gaps_of(replace(head, start=start), before=end)
+        runner.progressed()
+        if gaps:
+            self._remote_logs[key] = _Doubt(head=head, searched_at=self._now(), gaps=gaps)
+        else:
+            del self._remote_logs[key]
+
+    async def _ask_leaders(self, image: Image) -> None:
+        """Learn what their disks have of the gaps, and have that uploaded again."""
+        topics = {key: image.topics[key.topic_id].name for key in self._remote_logs}
+        starts = await local_starts(self._services, sorted(set(topics.values())))
+        for key, topic in topics.items():
+            doubt = self._remote_logs[key]
+            state = self._context.store.image.partition(key)
+            # After a repair, the disk drops records that the store has again. They must not pass for lost.
+            is_current = state is not None and state.head.generation == doubt.head.generation
+            local_start = starts.get((topic, key.partition)) if is_current else None
+            self._remote_logs[key] = doubt._replace(local_start=local_start)
+            if local_start is None or local_start < doubt.gaps[-1].end:
+                with suppress(ApiError):  # The next round asks again.
+                    await ask_for_repair(self._context, key)
+                runner.progressed()
+
+
+def _all_remote_logs(image: Image) -> dict[TopicIdPartition, _Doubt]:
+    """May pause."""
+    return {
+        TopicIdPartition(topic.topic_id, state.index): _Doubt()
+        for topic in sliced(image.topics.values())
+        for state in sliced(topic.partitions)
+        if state.head.manifest
+    }
+
+
+def _cause_of(image: Image, doubts: Mapping[TopicIdPartition, _Doubt]) -> str:
+    """May pause."""
+    lost = {key: offsets for key, doubt in sliced(doubts.items()) if (offsets := doubt.lost_for_good())}
+    if not lost:
+        named = some([partition_name(image, key) for key in sliced(doubts)], NAMED_MAX)
+        return f"the store lacks tiered records of {named}; their leaders are asked to upload them again"
+
+    texts = [
+        f"{partition_name(image, key)} between offsets {offsets.start} and {offsets.stop - 1}"
+        for key, offsets in sliced(lost.items())
+    ]
+    key, offsets = next(iter(lost.items()))
+    topic = image.topics[key.topic_id].name
+    saving = f"`rk backup restore --topic {topic} --partial --as NEW_NAME`"
+    if any(each.is_page or each.name.endswith(MANIFEST) for each in doubts[key].gaps):
+        # The new restore points have the same lost listing, but an older one may still reach its records.
+        saving += ", with `--at` and the newest sound restore point that `rk backup verify` names"
+    return (
+        f"the store and the leaders' disks lack records of {some(texts, NAMED_MAX)}; put the objects back if you can; "
+        "if an in-sync follower reports that it keeps these records, make it the leader; otherwise first save the older "
+        f"records with {saving}; only then run `rk topic delete-records {topic} --partition {key.partition} --before "
+        f"{offsets.stop}`, which deletes all older records too; see the runbook object-store"
+    )
