@@ -89,6 +89,7 @@ def test_the_older_records_are_saved_before_a_gap_is_given_up(keeps_listings):
             await story.ask(Admin.save_backup)
 
         assert ("`--at`" in story.complaints()) != keeps_listings
+        assert ("and again under another name" in story.complaints()) != keeps_listings
         at_ms = -1 if keeps_listings else (await story.ask(Admin.verify_backup)).sound_ms
 
         async def save_older(admin):

@@ -19,7 +19,7 @@ from raftkafka.cli.admin import ask
 from raftkafka.cli.backup import report
 from raftkafka.cli.backup.following import HINT, follow
 from raftkafka.cli.backup.now import now
-from raftkafka.cli.backup.source import not_empty, source_of, source_options
+from raftkafka.cli.backup.source import not_empty, source_of, source_options, words_of
 from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.consume.times import Time
 from raftkafka.cli.ending import FAILED
@@ -232,7 +232,9 @@ def restore(
             return _Outcome(state="planned", restore_id=None, report=plan)
         if no_wait:
             return _Outcome(state="running", restore_id=restore_id, report=plan)
-        return _Outcome(state="done", restore_id=restore_id, report=await follow(admin, restore_id))
+        # Without --cluster, `verify` would prefer this cluster's own backup to the one that is being restored.
+        words = words_of(options["url"], options["path"], options["cluster"] or plan.cluster_id)
+        return _Outcome(state="done", restore_id=restore_id, report=await follow(admin, restore_id, words))
 
     outcome = ask(bootstrap_server, timeout_ms, run)
     if json:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import shlex
 import time
 from asyncio import CancelledError
+from collections.abc import Sequence
 from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
@@ -21,12 +23,9 @@ HINT: Final = "follow it with `rk backup status --wait`, or end it with `rk back
 _GOES_ON: Final = f"the restore goes on; {HINT}"
 _ADVICE: Final = {
     ErrorCode.RESOURCE_NOT_FOUND: "see `rk backup status`",
-    ErrorCode.KAFKA_STORAGE_ERROR: (
-        "to lose nothing, put the object back; for an earlier point, run `rk backup cancel` and `rk backup verify`"
-    ),
     ErrorCode.CLUSTER_AUTHORIZATION_FAILED: f"restored ACLs may apply, and the restore goes on; as another user, {HINT}",
 }
-"""What the operator can do after each error that ends the wait."""
+"""What the operator can do after an error that ends the wait, except for damage."""
 _PERSISTS_S: Final = 2.0
 """A shorter problem is not shown: new partitions, for example, have no leader for a moment."""
 
@@ -57,8 +56,11 @@ class _Display:
         self._quiet_since = now
 
 
-async def follow(admin: Admin, restore_id: str) -> RestoreReport:
-    """Wait until the restore is done, and return its report. Raises ApiError with advice for the operator."""
+async def follow(admin: Admin, restore_id: str, source_words: Sequence[str] = ()) -> RestoreReport:
+    """Wait until the restore is done, and return its report. Raises ApiError with advice for the operator.
+
+    `source_words` are the options with which another command finds the same backup.
+    """
     with closing(LiveLine()) as live:
         display = _Display(live)
         try:
@@ -68,4 +70,9 @@ async def follow(admin: Admin, restore_id: str) -> RestoreReport:
             raise
         except ApiError as error:
             advice = _ADVICE.get(error.code, _GOES_ON)
+            if error.code == ErrorCode.KAFKA_STORAGE_ERROR:
+                verify = shlex.join(["rk", "backup", "verify", *source_words])
+                advice = (
+                    f"to lose nothing, put the object back; for an earlier point, run `rk backup cancel` and `{verify}`"
+                )
             raise ApiError(error.code, f"{error.message.rstrip('.')}; {advice}") from error

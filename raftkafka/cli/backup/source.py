@@ -79,6 +79,12 @@ def source_of(url: str, path: str, cluster: str) -> BackupSource:
     return BackupSource(url=url, cluster=cluster, access=access)
 
 
+def words_of(url: str, path: str, cluster: str) -> list[str]:
+    """The options as on a command line, without those that are empty."""
+    options = {"--from": url, "--from-config": path, "--cluster": cluster}
+    return [word for option, value in options.items() if value for word in (option, value)]
+
+
 class _StoreConfig:
     """The `object.store.*` keys of a properties file. Its other keys are ignored, so a node's own file serves."""
 

@@ -77,7 +77,10 @@ def check(image: Image, request: RestoreBackup) -> None:
     # The registry's topic cannot simply be deleted, so it has its own advice.
     others = [each.name for each in restorable(image) if each.name != SCHEMAS_TOPIC]
     if others:
-        text = f"this cluster has topics, such as {others[0]!r}; delete them, use empty directories, or give --topic"
+        text = (
+            f"this cluster has topics, such as {others[0]!r}, and a restore of everything needs an empty cluster; "
+            "give --topic for one topic, or see the runbook backup-and-restore, also for users and ACLs"
+        )
         raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, text)
     if SCHEMAS_TOPIC in image.topic_ids:
         raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, _SCHEMAS_EXIST)

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from raftkafka.broker.backup.controller import point_choice, restore_notes
+from raftkafka.broker.backup.controller import earlier_records, point_choice, restore_notes
 from raftkafka.broker.backup.controller.point_choice import NAMES_MAX, time_of
 from raftkafka.broker.backup.reader import BackupReader, Catalog
 from raftkafka.broker.controller.context import ControllerContext
@@ -56,6 +56,8 @@ async def plan_restore(
         notes += await _compare_with_partial(context, reader, backup, point, request)
     notes += await _compare_across_clocks(reader, backup, point, request)
     notes += _compare_with_own_backup(image_before, backup, point.id, request.at_ms)
+    if request.topic and request.is_plan:
+        notes += await earlier_records.notes(reader, backup, point, request)
 
     # A new cluster soon has a backup of its own, also in a store that lacks the one which is meant.
     is_named = request.source.cluster == backup.prefix

@@ -218,9 +218,14 @@ def _cause_of(image: Image, doubts: Mapping[TopicIdPartition, _Doubt]) -> str:
     key, offsets = next(iter(lost.items()))
     topic = image.topics[key.topic_id].name
     saving = f"`rk backup restore --topic {topic} --partial --as NEW_NAME`"
-    if any(each.is_page or each.name.endswith(MANIFEST) for each in doubts[key].gaps):
-        # The new restore points have the same lost listing, but an older one may still reach its records.
-        saving += ", with `--at` and the newest sound restore point that `rk backup verify` names"
+    gaps = (gap for each in sliced(lost) if each.topic_id == key.topic_id for gap in sliced(doubts[each].gaps))
+    if any(each.is_page or each.name.endswith(MANIFEST) for each in gaps):
+        # The new restore points have the same lost listing, but an older one may still reach its records. That one
+        # lacks the later records of the other partitions, so neither restore replaces the other.
+        saving += (
+            ", and again under another name with `--at` and the newest sound restore point that `rk backup verify` names; "
+            f"what neither has below offset {offsets.stop} is given up, even if the store has it"
+        )
     return (
         f"the store and the leaders' disks lack records of {some(texts, NAMED_MAX)}; put the objects back if you can; "
         "if an in-sync follower reports that it keeps these records, make it the leader; otherwise first save the older "
