@@ -112,10 +112,18 @@ class Owner:
             self._refusals = {}
             runner.progressed()
 
-    async def confirm(self) -> None:
-        """Renew the claim unless this controller has done so. Raises as `renew`."""
-        if self.why_not() is not None:
+    async def confirm(self, *, reads_store: bool = False) -> None:
+        """Renew the claim unless this controller has done so, and with `reads_store`, the store still shows it.
+
+        Raises as `renew`.
+        """
+        if self.why_not() is not None or (reads_store and not await self._is_stored()):
             await self.renew()
+
+    async def _is_stored(self) -> bool:
+        claim = self._metadata.image.claim
+        token, _ = await self.read(claim)
+        return _knows(claim, token)
 
     def refuse(self, token: str, why_not: str) -> None:
         """Give this reason to all work that waits for the claim, for as long as the store has `token`."""

@@ -86,8 +86,8 @@ def write_points_without_the_prefix() -> Iterator[None]:
     """A round goes on although another cluster owns the objects."""
 
     def make(original: Any) -> Any:
-        async def confirm(self: Owner) -> None:
-            if not self._store.image.claim.previous:
+        async def confirm(self: Owner, **_: bool) -> None:
+            if not self._metadata.image.claim.previous:
                 await original(self)
 
         return confirm

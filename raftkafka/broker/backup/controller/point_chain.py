@@ -114,7 +114,8 @@ class PointChain:
         `merge_generation` is that of a running merge, whose objects a later restore point will refer to.
         """
         await confirm_leadership(self._services)
-        await self._owner.confirm()
+        # In a store that an older copy has replaced, a new restore point would hide the copy's own.
+        await self._owner.confirm(reads_store=True)
         prefix = self._objects.prefix()
         number = self.next_number
         if self._bytes_since_ledger > max(LEDGER_MIN_BYTES, LEDGER_SHARE * self._ledger_bytes):

@@ -73,7 +73,7 @@ async def controller():
     services.settings.object_store = ObjectStoreSettings(backup_enable=True, task_interval_ms=2_000)
     store = Mock(probe=AsyncMock())
     service = StoreService(services, store, log=LogSettings, random=Random(0))
-    service.owner = Mock(renew=AsyncMock(), why_not=lambda: None)
+    service.owner = Mock(renew=AsyncMock(), why_not=lambda: None, mismatches=0)
     service.garbage_collector = Mock(run=AsyncMock())
     service.start()
     yield SimpleNamespace(
