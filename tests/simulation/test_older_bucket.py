@@ -106,6 +106,32 @@ def test_the_older_records_are_saved_before_a_gap_is_given_up(keeps_listings):
     told(tell, {})
 
 
+def test_no_deletion_is_advised_until_every_replica_has_said_what_it_has():
+    async def tell(story):
+        await story.lose_bucket()
+        await story.restart(await story.advice(r"takeover=(keep:[0-9a-f]{40}), which accepts"))
+        await story.advice(DELETION)
+        await story.stop_all()
+        for node_id in (1, 2):
+            story.world.boot(node_id)
+        assert await story.advice(r"disks lack records.*node (\d) has not said yet what it has of t-0") == "3"
+        assert "delete-records" not in story.complaints()
+
+    told(tell, {})
+
+
+def test_no_restore_point_is_written_into_the_copy():
+    async def tell(story):
+        story.configure(backup_interval_ms=200)  # A round comes before the claim's next renewal.
+        await story.lose_bucket()
+        before = {name for name in story.bucket.objects if name.startswith("points/")}
+        await story.advice(r"(earlier claim)")
+        assert before
+        assert {name for name in story.bucket.objects if name.startswith("points/")} == before
+
+    told(tell, KEEPS)
+
+
 def test_a_refusal_replaces_the_advice_to_take_over():
     async def tell(story):
         await story.lose_bucket()

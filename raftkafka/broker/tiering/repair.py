@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from raftkafka.broker.partitions.follower_copies import oldest_copy
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.tiering.segment_upload import Upload
 from raftkafka.model.ids import Offset
@@ -92,8 +93,12 @@ class Repair(Upload):
 
 def _with_remedy(partition: Partition, error: BadObjectError, *, before: Offset) -> str:
     """What the operator can do about a lost manifest or page, whose records below `before` no local segment has."""
+    if partition.leader is None:
+        return str(error)
+    copy = oldest_copy(partition)
+    if copy is not None and copy.start < before:
+        return f"{error}; put it back if you can; {copy.remedy}"
     return (
-        f"{error}; put it back; if an in-sync follower reports that it keeps these records, make it the leader; "
-        "otherwise give them up for good, with `rk topic delete-records "
+        f"{error}; no replica has its first records, so put it back, or give them up for good, with `rk topic delete-records "
         f"{partition.topic} --partition {partition.topic_partition.partition} --before {before}`"
     )

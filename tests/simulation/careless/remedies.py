@@ -31,6 +31,7 @@ DELETE_RECORDS: Final = re.compile(r"rk topic delete-records (\S+) --partition (
 LEAD: Final = re.compile(
     r"segments of (\S+)-(\d+)\).* keeps its records from offset (\d+).*make this replica the leader"
 )
+HAS_MORE: Final = re.compile(r"node (\d+) has (\S+)-(\d+) from offset \d+; make it the leader")
 NOTICE_S: Final = 3.0
 """How long the operator looks for advice. A claim is renewed every two seconds."""
 
@@ -76,18 +77,15 @@ class Remedies:
             if found := LEAD.search(text):
                 place = TopicPartition(found[1], int(found[2]))
                 yield ("lead", node.host, found.groups()), partial(self._make_leader, node, place)
+            if found := HAS_MORE.search(text):
+                follower, place = site.world.nodes[int(found[1])], TopicPartition(found[2], int(found[3]))
+                yield ("lead", follower.host, found[0]), partial(self._make_leader, follower, place)
             if found := DELETE_RECORDS.search(text):
                 place, before = TopicPartition(found[1], int(found[2])), int(found[3])
-                if not self._is_kept_by_a_follower(place, before):
-                    yield ("delete", found.groups()), partial(self._delete_records, place, before)
+                yield ("delete", found.groups()), partial(self._delete_records, place, before)
             mode, _, _ = node.settings.object_store.takeover.partition(":")
             if mode and (found := WAIVER.search(text)) and "to be adopted" not in text:
                 yield ("waiver", found[1]), partial(self.take_over, f"{mode}:{found[1]}", kind="a waiver")
-
-    def _is_kept_by_a_follower(self, place: TopicPartition, before: int) -> bool:
-        """The advice to delete records excepts this case."""
-        kept = filter(None, [LEAD.search(text) for _, text in self._site.messages()])
-        return any((each[1], int(each[2])) == place and int(each[3]) < before for each in kept)
 
     def strays(self) -> list[SimNode]:
         """The nodes with a wrong store."""

@@ -66,7 +66,7 @@ class ObjectCheck:
         reader: BackupReader,
         *,
         replace: Callable[[str, Collection[str]], None],
-        repair: Callable[[TopicIdPartition], Awaitable[None]],
+        repair: Callable[[TopicIdPartition], Awaitable[object]],
         delay_ms: int,
     ) -> None:
         """`replace` gets the prefix and the names of the backup's missing objects, and has their contents uploaded again.

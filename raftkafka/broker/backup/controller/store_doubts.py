@@ -24,12 +24,13 @@ from raftkafka.broker.jobs import runner
 from raftkafka.broker.object_store.local_starts import local_starts
 from raftkafka.broker.object_store.service import StoreService
 from raftkafka.broker.object_store.store_contents import StoreContents
+from raftkafka.broker.partitions.follower_copies import FollowerCopy
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import ApiError
 from raftkafka.model.fields import INT64_MAX
-from raftkafka.model.ids import Offset, TopicIdPartition
+from raftkafka.model.ids import NO_OFFSET, Offset, TopicIdPartition
 from raftkafka.model.listing import some
 from raftkafka.model.slices import sliced
 from raftkafka.model.tiers import NO_HEAD, Head
@@ -44,6 +45,7 @@ NAMED_MAX: Final = 10
 DOUBTED_MS: Final = 1
 """A restore point gives a trail in doubt this `since_ms`, so that the next controller inherits the doubt. An earlier time is
 always true there, and only matters to compacted logs, which are never tiered."""
+_NOT_ASKED: Final = FollowerCopy(start=NO_OFFSET, remedy="the leader has not said yet what its followers have")
 
 
 class _Doubt(NamedTuple):
@@ -54,6 +56,14 @@ class _Doubt(NamedTuple):
     gaps: Sequence[Entry] = ()
     local_start: Offset | None = None
     """The first offset on the leader's disk, or None if that is unknown."""
+    follower: FollowerCopy | None = _NOT_ASKED
+    """None if the partition has no followers."""
+
+    def better_remedy(self) -> str | None:
+        """What to do instead of giving up the lost records, unless no follower has any of them."""
+        if self.follower is None or self.follower.start >= self.lost_for_good().stop:
+            return None
+        return self.follower.remedy
 
     def lost_for_good(self) -> range:
         """From the first to the last offset that both the store and the leader's disk lack. Empty if that is unknown."""
@@ -187,10 +197,10 @@ class StoreDoubts:
             # After a repair, the disk drops records that the store has again. They must not pass for lost.
             is_current = state is not None and state.head.generation == doubt.head.generation
             local_start = starts.get((topic, key.partition)) if is_current else None
-            self._remote_logs[key] = doubt._replace(local_start=local_start)
-            if local_start is None or local_start < doubt.gaps[-1].end:
+            doubt = self._remote_logs[key] = doubt._replace(local_start=local_start)
+            if local_start is None or local_start < doubt.gaps[-1].end or doubt.better_remedy() is not None:
                 with suppress(ApiError):  # The next round asks again.
-                    await ask_for_repair(self._context, key)
+                    self._remote_logs[key] = doubt._replace(follower=await ask_for_repair(self._context, key))
                 runner.progressed()
 
 
@@ -215,7 +225,13 @@ def _cause_of(image: Image, doubts: Mapping[TopicIdPartition, _Doubt]) -> str:
         f"{partition_name(image, key)} between offsets {offsets.start} and {offsets.stop - 1}"
         for key, offsets in sliced(lost.items())
     ]
+    cause = (
+        f"the store and the leaders' disks lack records of {some(texts, NAMED_MAX)}; put the objects back if you can"
+    )
     key, offsets = next(iter(lost.items()))
+    if (remedy := doubts[key].better_remedy()) is not None:
+        return f"{cause}; {remedy}"
+
     topic = image.topics[key.topic_id].name
     saving = f"`rk backup restore --topic {topic} --partial --as NEW_NAME`"
     gaps = (gap for each in sliced(lost) if each.topic_id == key.topic_id for gap in sliced(doubts[each].gaps))
@@ -227,8 +243,7 @@ def _cause_of(image: Image, doubts: Mapping[TopicIdPartition, _Doubt]) -> str:
             f"what neither has below offset {offsets.stop} is given up, even if the store has it"
         )
     return (
-        f"the store and the leaders' disks lack records of {some(texts, NAMED_MAX)}; put the objects back if you can; "
-        "if an in-sync follower reports that it keeps these records, make it the leader; otherwise first save the older "
-        f"records with {saving}; only then run `rk topic delete-records {topic} --partition {key.partition} --before "
-        f"{offsets.stop}`, which deletes all older records too; see the runbook object-store"
+        f"{cause}; otherwise first save the older records with {saving}; only then run `rk topic delete-records {topic} "
+        f"--partition {key.partition} --before {offsets.stop}`, which deletes all older records too; see the runbook "
+        "object-store"
     )

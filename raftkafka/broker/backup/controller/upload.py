@@ -17,9 +17,10 @@ from raftkafka.broker.backup.controller.leader_requests import ask, by_leader, p
 from raftkafka.broker.backup.repair_requests import repair_job
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs import runner
+from raftkafka.broker.partitions.follower_copies import FollowerCopy
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.backup_steps import SavedLog, SaveJob, SaveLogs, SaveLogsResponse
-from raftkafka.model.errors import ApiError
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.fields import INT64_MAX
 from raftkafka.model.ids import NO_EPOCH, LeaderEpoch, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced
@@ -187,9 +188,17 @@ class Uploads:
         return partition_name(self._context.store.image, key)
 
 
-async def ask_for_repair(context: ControllerContext, key: TopicIdPartition) -> None:
-    """Have a partition's leader upload again what the store has lost of its remote log. Raises ApiError."""
+async def ask_for_repair(context: ControllerContext, key: TopicIdPartition) -> FollowerCopy | None:
+    """Have a partition's leader upload again what the store has lost of its remote log, and return what its followers have.
+
+    Raises ApiError.
+    """
     state = context.store.image.partition(key)
-    if state is not None:
-        request = SaveLogs(broker_id=context.live.file.node_id, generation=0, jobs=(repair_job(key),))
-        await ask(context, state.leader, request, SaveLogsResponse, purpose="repairs")
+    if state is None:
+        return None
+    request = SaveLogs(broker_id=context.live.file.node_id, generation=0, jobs=(repair_job(key),))
+    response = await ask(context, state.leader, request, SaveLogsResponse, purpose="repairs")
+    if not response.logs:
+        raise ApiError(ErrorCode.LEADER_NOT_AVAILABLE, f"node {state.leader}: {response.problem}")
+    row = response.logs[0]
+    return None if row.problem is None else FollowerCopy(start=row.reach, remedy=row.problem)

@@ -22,6 +22,7 @@ from raftkafka.broker.backup.leader.compaction_brake import Brakes
 from raftkafka.broker.backup.repair_requests import BeginRepair, asks_for_repair
 from raftkafka.broker.object_store.parallel_puts import Puts
 from raftkafka.broker.object_store.service import StoreService
+from raftkafka.broker.partitions.follower_copies import oldest_copy
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.requests.services import Services
 from raftkafka.model.api.backup_steps import SavedLog, SaveJob, SaveLogs, SaveLogsResponse
@@ -79,8 +80,9 @@ class Uploader:
             partition.check_leader(NO_EPOCH)
         except ApiError as error:
             return SaveLogsResponse(problem=error.message)
+        copy = oldest_copy(partition)
         await self._begin_repair(partition)
-        return SaveLogsResponse(logs=(SavedLog(),))
+        return SaveLogsResponse(logs=(SavedLog() if copy is None else SavedLog(reach=copy.start, problem=copy.remedy),))
 
 
 class _Location(NamedTuple):

@@ -10,6 +10,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from raftkafka.broker.jobs.problems import node_problems
+from raftkafka.broker.partitions.follower_starts import FollowerStarts
 from raftkafka.broker.tiering import segment_upload
 from raftkafka.broker.tiering.local_removal import LocalRemoval
 from raftkafka.broker.tiering.remote_retention import retained_despite_loss
@@ -26,6 +27,8 @@ class Node:
         self.tier, self.is_refusing = tier, False
         tier.restart()
         tier.offline, tier.last_stable_offset = None, 1 << 30
+        tier.node_id, tier.follower_starts = 1, FollowerStarts()
+        tier.leader = SimpleNamespace(replicas=(1,))
         tier.raise_log_start = tier.log.cleanup.advance_log_start
         tier.remote.raise_start = AsyncMock(side_effect=lambda _, start: tier.raise_start(start))
         clock = SimpleNamespace(now_ms=lambda: NOW_MS)
@@ -141,6 +144,27 @@ async def test_the_remedy_for_a_lost_manifest_costs_only_what_the_disk_lacks():
         await node.round()
         await node.round()
         assert (len(await node.tier.read_all()), complaints()) == (6, "")
+
+
+@pytest.mark.parametrize(
+    ("starts", "remedy"),
+    [
+        ({2: 4, 3: 6}, "--before 4"),
+        ({2: 4, 3: 2}, "from offset 2; make it the leader"),
+        ({2: 4}, "node 3 has not said yet"),
+    ],
+)
+async def test_no_deletion_is_advised_while_a_follower_may_have_the_records(starts, remedy):
+    async with started() as node:
+        await node.start_after_asking(4)
+        node.tier.leader.replicas = (1, 2, 3)
+        for node_id, start in starts.items():
+            node.tier.follower_starts.report(node_id, start)
+        node.lose(".manifest")
+        add_segments(node.tier, 1)
+        await node.round()
+        assert remedy in complaints()
+        assert ("delete-records" in complaints()) == ("--before" in remedy)
 
 
 @pytest.mark.parametrize(("retention_bytes", "start"), [(1, 8), (10_000, 0)])
