@@ -18,7 +18,7 @@ from raftkafka.model.api.share_fetch import (
     ShareFetchResponse,
     SharePartitionRow,
 )
-from raftkafka.wire.kafka.api import Api, With
+from raftkafka.wire.kafka.api import Api
 from raftkafka.wire.kafka.layout import (
     BOOL,
     BYTES,
@@ -31,6 +31,7 @@ from raftkafka.wire.kafka.layout import (
     UUID,
     Field,
     Structure,
+    With,
     array,
 )
 from raftkafka.wire.kafka.share_fetch import HIGH, LOW

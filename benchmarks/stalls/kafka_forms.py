@@ -12,6 +12,8 @@ from benchmarks import share_forms
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer
 from raftkafka.wire.kafka import apis, client
 from raftkafka.wire.kafka.layout import BYTES, ERROR, INT16, INT32, INT64, STRING, Field, Form, Structure, array
+from raftkafka.wire.kafka.readers import reader_of
+from raftkafka.wire.kafka.writers import writer_of
 
 
 class KafkaOnly(NamedTuple):
@@ -79,7 +81,7 @@ def _field_names(kind: type) -> tuple[str, ...] | None:
 def _codec(key: int) -> tuple[Form, Any, Any]:
     api = _BY_HAND.get(key) or share_forms.APIS.get(key) or apis.APIS[key]
     form = Form(version=api.high, flexible=key not in _BY_HAND and api.is_flexible(api.high), as_dicts=True)
-    return form, api.request.writer(form), api.response.reader(form)
+    return form, writer_of(api.request, form), reader_of(api.response, form)
 
 
 def encode(request: Any, topics: Mapping[str, bytes]) -> bytes:

@@ -54,39 +54,39 @@ def copied(view: memoryview) -> bytes:
 
 
 class Writer:
-    """Appends values; `done` returns the encoded bytes."""
+    """Appends values; `done` returns the encoded bytes. Generated writers append to `parts` themselves."""
 
-    __slots__ = ("_parts", "_pieces")
+    __slots__ = ("_pieces", "parts")
 
     def __init__(self, version: int | None = None) -> None:
         """A record begins with its version, an int16."""
-        self._parts: list[bytes] = [] if version is None else [_INT16.pack(version)]
+        self.parts: list[bytes] = [] if version is None else [_INT16.pack(version)]
         self._pieces: list[bytes] = []
 
     def int8(self, value: int) -> None:
-        self._parts.append(_INT8.pack(value))
+        self.parts.append(_INT8.pack(value))
 
     def bool(self, value: bool) -> None:
-        self._parts.append(b"\1" if value else b"\0")
+        self.parts.append(b"\1" if value else b"\0")
 
     def uint16(self, value: int) -> None:
-        self._parts.append(_UINT16.pack(value))
+        self.parts.append(_UINT16.pack(value))
 
     def float64(self, value: float) -> None:
-        self._parts.append(_FLOAT64.pack(value))
+        self.parts.append(_FLOAT64.pack(value))
 
     def uuid(self, value: bytes) -> None:
         assert len(value) == UUID_BYTES
-        self._parts.append(value)
+        self.parts.append(value)
 
     def int16(self, value: int) -> None:
-        self._parts.append(_INT16.pack(value))
+        self.parts.append(_INT16.pack(value))
 
     def int32(self, value: int) -> None:
-        self._parts.append(_INT32.pack(value))
+        self.parts.append(_INT32.pack(value))
 
     def int64(self, value: int) -> None:
-        self._parts.append(_INT64.pack(value))
+        self.parts.append(_INT64.pack(value))
 
     def string(self, value: str | None) -> None:
         """
@@ -94,51 +94,51 @@ class Writer:
             ValueError: more than 32,767 bytes of UTF-8.
         """
         if value is None:
-            self._parts.append(b"\xff\xff")
+            self.parts.append(b"\xff\xff")
             return
         encoded = value.encode()
         if len(encoded) > STRING_MAX_BYTES:
             raise ValueError(f"a string of {len(encoded)} bytes exceeds Kafka's limit of {STRING_MAX_BYTES}")
-        self._parts.append(_INT16.pack(len(encoded)))
-        self._parts.append(encoded)
+        self.parts.append(_INT16.pack(len(encoded)))
+        self.parts.append(encoded)
 
     def byte_string(self, value: bytes | None) -> None:
         if value is None:
-            self._parts.append(b"\xff\xff\xff\xff")
+            self.parts.append(b"\xff\xff\xff\xff")
             return
-        self._parts.append(_INT32.pack(len(value)))
-        self._parts.append(value)
+        self.parts.append(_INT32.pack(len(value)))
+        self.parts.append(value)
 
     def raw(self, encoded: bytes) -> None:
         """Append the result of another writer."""
-        self._parts.append(encoded)
+        self.parts.append(encoded)
 
     def int32s(self, values: tuple[int, ...]) -> None:
         self.count(len(values))
-        self._parts.append(pack(f">{len(values)}i", *values))
+        self.parts.append(pack(f">{len(values)}i", *values))
 
     def count(self, count: int | None) -> None:
         """Write the length of an array; None writes null."""
-        self._parts.append(_INT32.pack(-1 if count is None else count))
+        self.parts.append(_INT32.pack(-1 if count is None else count))
 
     def tagged(self, fields: dict[int, bytes]) -> None:
         """The tagged fields at the end of a structure, encoded, by their tags. Classic versions have none."""
 
     def mark(self) -> None:
         """Join the latest values once there are many, and then pause if that is due."""
-        if len(self._parts) >= PARTS_PER_PIECE:
+        if len(self.parts) >= PARTS_PER_PIECE:
             self.pieces()
             pause()
 
     def pieces(self) -> list[bytes]:
         """The encoded bytes, without copying a large message once more."""
-        parts = self._parts
+        parts = self.parts
         self._pieces += parts if sum(map(len, parts)) > PIECE_MAX_BYTES else [b"".join(parts)]
         parts.clear()
         return self._pieces
 
     def done(self) -> bytes:
-        return b"".join(self._pieces + self._parts if self._pieces else self._parts)
+        return b"".join(self._pieces + self.parts if self._pieces else self.parts)
 
 
 class FlexibleWriter(Writer):
@@ -147,17 +147,17 @@ class FlexibleWriter(Writer):
     __slots__ = ()
 
     def varint(self, value: int) -> None:
-        self._parts.append(unsigned_varint(value))
+        self.parts.append(unsigned_varint(value))
 
     def string(self, value: str | None) -> None:
         self.byte_string(None if value is None else value.encode())
 
     def byte_string(self, value: bytes | None) -> None:
         if value is None:
-            self._parts.append(b"\0")
+            self.parts.append(b"\0")
             return
         self.varint(len(value) + 1)
-        self._parts.append(value)
+        self.parts.append(value)
 
     def count(self, count: int | None) -> None:
         self.varint(0 if count is None else count + 1)
@@ -167,7 +167,7 @@ class FlexibleWriter(Writer):
         for tag in sorted(fields):
             self.varint(tag)
             self.varint(len(fields[tag]))
-            self._parts.append(fields[tag])
+            self.parts.append(fields[tag])
 
 
 def unsigned_varint(value: int) -> bytes:
@@ -182,33 +182,33 @@ def unsigned_varint(value: int) -> bytes:
 
 
 class Reader:
-    """Reads values from a message.
+    """Reads values from the message `raw`. Generated readers advance `at` and lower `elements_left` themselves.
 
     Every method raises ProtocolError if the input is truncated or malformed.
     """
 
-    __slots__ = ("_at", "_elements_left", "_elements_max", "_raw", "_seen", "version")
+    __slots__ = ("_elements_max", "_seen", "at", "elements_left", "raw", "version")
 
     def __init__(self, raw: bytes, version: int | None = None, *, elements_max: int = NO_LIMIT) -> None:
         """A record begins with its version; a request has it in its header. `elements_max` limits the total length of
         all arrays and lists of tagged fields in the message.
         """
-        self._elements_left = self._elements_max = elements_max
-        self._raw = raw
-        self._at = 0
+        self.elements_left = self._elements_max = elements_max
+        self.raw = raw
+        self.at = 0
         self._seen: tuple[tuple[object, bytes, Any], ...] = ()
         self.version = self.int16() if version is None else version
 
     @property
     def left(self) -> int:
         """Bytes that have not been read."""
-        return len(self._raw) - self._at
+        return len(self.raw) - self.at
 
     def _number(self, form: Struct) -> int:
-        if self._at + form.size > len(self._raw):
+        if self.at + form.size > len(self.raw):
             malformed("it ends within a number")
-        value: int = form.unpack_from(self._raw, self._at)[0]
-        self._at += form.size
+        value: int = form.unpack_from(self.raw, self.at)[0]
+        self.at += form.size
         return value
 
     def int8(self) -> int:
@@ -236,18 +236,18 @@ class Reader:
         return self._number(_INT64)
 
     def _take(self, size: int) -> bytes:
-        if size < 0 or self._at + size > len(self._raw):
+        if size < 0 or self.at + size > len(self.raw):
             malformed("a length reaches beyond its end")
-        taken = self._raw[self._at : self._at + size]
-        self._at += size
+        taken = self.raw[self.at : self.at + size]
+        self.at += size
         return taken
 
     def _take_long(self, size: int) -> bytes:
         """As `_take`, with marks in a copy of many megabytes."""
         if not PIECE_MAX_BYTES < size <= self.left:
             return self._take(size)
-        self._at += size
-        return copied(memoryview(self._raw)[self._at - size : self._at])
+        self.at += size
+        return copied(memoryview(self.raw)[self.at - size : self.at])
 
     def nullable_string(self) -> str | None:
         size = self.int16()
@@ -266,14 +266,14 @@ class Reader:
 
     def shared(self, read: Callable[[Reader], _T]) -> _T:
         """`read(self)`, or the very result of a recent call if the same bytes follow again."""
-        start = self._at
+        start = self.at
         for reader, raw, earlier in self._seen:
-            if reader is read and self._raw[start : start + len(raw)] == raw:
-                self._at += len(raw)
+            if reader is read and self.raw[start : start + len(raw)] == raw:
+                self.at += len(raw)
                 return cast("_T", earlier)
         value = read(self)
-        if self._at - start <= _SHARED_MAX_BYTES:
-            self._seen = ((read, self._raw[start : self._at], value), *self._seen[: _SHARED_MAX - 1])
+        if self.at - start <= _SHARED_MAX_BYTES:
+            self._seen = ((read, self.raw[start : self.at], value), *self._seen[: _SHARED_MAX - 1])
         return value
 
     def nullable_byte_string(self) -> bytes | None:
@@ -285,8 +285,8 @@ class Reader:
         size = max(0, self._length())
         if size > self.left:
             malformed("a length reaches beyond its end")
-        self._at += size
-        return memoryview(self._raw)[self._at - size : self._at]
+        self.at += size
+        return memoryview(self.raw)[self.at - size : self.at]
 
     def byte_string(self) -> bytes:
         value = self.nullable_byte_string()
@@ -299,14 +299,14 @@ class Reader:
         count = self._length()
         if count == -1:
             return None
-        if count < 0 or count * element_min_bytes > len(self._raw) - self._at:
+        if count < 0 or count * element_min_bytes > len(self.raw) - self.at:
             malformed("an array announces more than is there")
         self._note_elements(count)
         return count
 
     def _note_elements(self, count: int) -> None:
-        self._elements_left -= count
-        if self._elements_left < 0:
+        self.elements_left -= count
+        if self.elements_left < 0:
             raise ProtocolError(f"more than {self._elements_max} topics, partitions, groups or keys in one request")
 
     def count(self, element_min_bytes: int) -> int:
@@ -359,6 +359,9 @@ class FlexibleReader(Reader):
         return self._varint() - 1
 
     def end_of_structure(self) -> dict[int, bytes]:
+        if self.at < len(self.raw) and not self.raw[self.at]:
+            self.at += 1  # the usual case: no tagged fields
+            return {}
         count = self._varint()
         if not count:
             return {}

@@ -30,6 +30,7 @@ from raftkafka.model.fields import KAFKA_ONLY
 from raftkafka.model.kafka_types import FlexibleWriter, Writer
 from raftkafka.wire.kafka.apis import APIS, VERSIONS
 from raftkafka.wire.kafka.layout import Form
+from raftkafka.wire.kafka.writers import writer_of
 from tests.rights.cluster import errors_in
 from tests.rights.needs import NODES_ONLY
 from tests.rights.scene import MECHANISM, PASSWORD
@@ -114,7 +115,7 @@ class KafkaCaller:
     async def _empty(self, key, version):
         flexible = APIS[key].is_flexible(version)
         out = (FlexibleWriter if flexible else Writer)()
-        APIS[key].request.writer(Form(version=version, flexible=flexible))(out, {})
+        writer_of(APIS[key].request, Form(version=version, flexible=flexible))(out, {})
         sent = key.to_bytes(2) + version.to_bytes(2) + bytes(6) + bytes(flexible) + out.done()
         received = await self._frame(sent)
         return Exchange(f"API {key}", sent, received or b"", {CLOSED} if received is None else set())

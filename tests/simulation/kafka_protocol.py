@@ -34,6 +34,8 @@ from raftkafka.record.committed import without_aborted
 from raftkafka.wire.kafka import apis
 from raftkafka.wire.kafka.apis import FETCH, PRODUCE
 from raftkafka.wire.kafka.layout import ERROR, INT32, INT64, STRING, Field, Form, Structure, array
+from raftkafka.wire.kafka.readers import reader_of
+from raftkafka.wire.kafka.writers import writer_of
 from raftkafka.wire.session import Answer
 
 APIS: Final = {**apis.APIS, **share_forms.APIS}
@@ -128,7 +130,7 @@ class _Session:
             _fetch(out, request)
         else:
             told = _ASKED.get(type(request), lambda request, names: request)(request, self._names)
-            APIS[key].request.writer(Form(version=version, flexible=True))(out, told)
+            writer_of(APIS[key].request, Form(version=version, flexible=True))(out, told)
         if expect_answer:
             self._expected.append((correlation_id, request))
         name = client_id.encode()
@@ -167,8 +169,8 @@ class _Session:
         if isinstance(request, Fetch):
             return _fetched(given)
         if isinstance(request, ListOffsets):
-            return _listed(_OFFSETS.reader(form)(given), request, self._names)
-        told = APIS[request.api_key].response.reader(form)(given)
+            return _listed(reader_of(_OFFSETS, form)(given), request, self._names)
+        told = reader_of(APIS[request.api_key].response, form)(given)
         if isinstance(request, Metadata):
             self._names.update({each.topic_id: each.name for each in told.topics if each.topic_id != NO_TOPIC_ID})
         elif isinstance(request, FindCoordinator):

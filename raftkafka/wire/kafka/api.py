@@ -19,6 +19,8 @@ from raftkafka.model.rights import CLUSTER_NAME, AclResourceType
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import absent_id
 from raftkafka.wire.kafka.layout import NEVER, Form, Read, Structure, Write, replaced_in
+from raftkafka.wire.kafka.readers import reader_of
+from raftkafka.wire.kafka.writers import writer_of
 
 UNKNOWN_TOPIC_ID_AS_NAME: Final = (ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, NEVER)
 """Clients that use names do not know topic ids."""
@@ -81,24 +83,13 @@ class Api:
 
 @cache
 def request_reader(api: Api, version: int) -> Read:
-    return api.request.reader(Form(version=version, flexible=api.is_flexible(version)))
+    return reader_of(api.request, Form(version=version, flexible=api.is_flexible(version)))
 
 
 @cache
 def response_writer(api: Api, version: int) -> Write:
     errors = replaced_in(api.errors, version)
-    return api.response.writer(Form(version=version, flexible=api.is_flexible(version), errors=errors))
-
-
-class With:
-    """Wraps one of our values and adds fields that only Kafka's response has."""
-
-    def __init__(self, value: Any, **more: Any) -> None:
-        self.__dict__.update(more)
-        self._value = value
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._value, name)
+    return writer_of(api.response, Form(version=version, flexible=api.is_flexible(version), errors=errors))
 
 
 def resolve(topics: Iterable[dict[str, Any]], names: TopicNames) -> None:

@@ -14,7 +14,6 @@ from raftkafka.model.errors import ProtocolError
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer
 from raftkafka.wire.kafka import apis
 from raftkafka.wire.kafka.layout import (
-    BYTES,
     ERROR,
     INT8,
     INT16,
@@ -24,15 +23,17 @@ from raftkafka.wire.kafka.layout import (
     STRING,
     THROTTLE,
     UUID,
+    VIEW,
     Field,
     Form,
-    Kind,
     Read,
     Structure,
     Write,
     array,
     rows,
 )
+from raftkafka.wire.kafka.readers import reader_of
+from raftkafka.wire.kafka.writers import writer_of
 
 Message = dict[str, Any]
 
@@ -69,7 +70,6 @@ DESCRIBE_CLIENT_QUOTAS: Final = _served("DescribeClientQuotas", 48, 0, 1)
 DESCRIBE_SCRAM_USERS: Final = _served("DescribeUserScramCredentials", 50, 0, 0)
 DESCRIBE_SHARE_GROUP_OFFSETS: Final = _served("DescribeShareGroupOffsets", 90, 0, 1)
 
-_RECORDS: Final = Kind(reader=lambda form: lambda given: given.view(), writer=BYTES.writer)
 _TOPIC: Final = (Field("name", STRING, until=12), Field("topic_id", UUID, since=13))
 
 # The broker has no layouts for these two: its codecs for them are written by hand.
@@ -137,7 +137,7 @@ FETCH: Final = ClientApi(
                 Field("log_start_offset", INT64, since=5, default=-1),
                 rows("aborted", dict, Field("producer_id", INT64), Field("first_offset", INT64), nullable=0),
                 Field("preferred_read_replica", INT32, since=11),
-                Field("records", _RECORDS),
+                Field("records", VIEW),
             ),
         ),
     ),
@@ -149,7 +149,7 @@ FETCH_BY_ID: Final = FETCH._replace(low=13, high=13)
 @cache
 def _codec(api: ClientApi, version: int) -> tuple[Write, Read]:
     form = Form(version=version, flexible=version >= api.flexible, as_dicts=True)
-    return api.request.writer(form), api.response.reader(form)
+    return writer_of(api.request, form), reader_of(api.response, form)
 
 
 def encode_request(

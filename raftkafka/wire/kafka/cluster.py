@@ -16,7 +16,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_NODE, NO_TOPIC_ID, NodeId
 from raftkafka.model.rights import AclResourceType
 from raftkafka.model.slices import sliced
-from raftkafka.wire.kafka.api import Api, TopicNames, With
+from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.groups import NOT_ASKED
 from raftkafka.wire.kafka.layout import (
     BOOL,
@@ -34,10 +34,11 @@ from raftkafka.wire.kafka.layout import (
     UUID,
     Field,
     Structure,
+    With,
     array,
     rows,
+    shared_array,
 )
-from raftkafka.wire.kafka.shared_arrays import shared_array
 
 METADATA_TOPIC: Final = "__cluster_metadata"
 """The name of the quorum's log in Kafka's tools."""

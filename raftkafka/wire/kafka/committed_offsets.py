@@ -10,7 +10,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.refusals import refusal_of, refused_fetch_topic
 from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.wire.kafka.api import Api, TopicNames, With
+from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.layout import (
     BOOL,
     ERROR,
@@ -22,6 +22,7 @@ from raftkafka.wire.kafka.layout import (
     UUID,
     Field,
     Structure,
+    With,
     array,
     rows,
 )

@@ -38,8 +38,8 @@ from raftkafka.wire.kafka.layout import (
     Structure,
     array,
     rows,
+    shared_array,
 )
-from raftkafka.wire.kafka.shared_arrays import shared_array
 
 _RESOURCE: Final = (Field("resource_type", INT8), Field("resource_name", STRING))
 _ALTERED: Final = Structure(configs.AlteredResource, *OUTCOME, *_RESOURCE)

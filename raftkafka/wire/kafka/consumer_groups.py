@@ -13,7 +13,7 @@ from raftkafka.model.api import consumer_groups as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import AclResourceType
 from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.wire.kafka.api import Api, TopicNames, With
+from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.groups import NOT_ASKED
 from raftkafka.wire.kafka.layout import (
     BOOL,
@@ -25,6 +25,7 @@ from raftkafka.wire.kafka.layout import (
     UUID,
     Field,
     Structure,
+    With,
     array,
     nullable_structure,
 )

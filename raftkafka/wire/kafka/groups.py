@@ -38,8 +38,8 @@ from raftkafka.model.api.groups import (
 )
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclResourceType
-from raftkafka.wire.kafka.api import Api, TopicNames, With
-from raftkafka.wire.kafka.layout import BOOL, BYTES, ERROR, INT8, INT32, OUTCOME, STRING, Field, Structure, array
+from raftkafka.wire.kafka.api import Api, TopicNames
+from raftkafka.wire.kafka.layout import BOOL, BYTES, ERROR, INT8, INT32, OUTCOME, STRING, Field, Structure, With, array
 
 NOT_ASKED: Final = -(1 << 31)
 """The value of authorized operations if the client did not request them."""

@@ -11,7 +11,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.refusals import refusal_of
 from raftkafka.model.rights import AclBinding, AclFilter, PatternType
 from raftkafka.model.slices import sliced
-from raftkafka.wire.kafka.api import Api, TopicNames, With
+from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.layout import (
     BOOL,
     BYTES,
@@ -25,6 +25,7 @@ from raftkafka.wire.kafka.layout import (
     THROTTLE,
     Field,
     Structure,
+    With,
     rows,
 )
 

@@ -136,7 +136,7 @@ class KafkaSession:
             request = _OF_SHARE_SESSIONS[key](cursor, version, names)
         else:
             api = APIS[key]
-            given = self._reader(frame, at, version, flexible=api.is_flexible(version), factor=factor)
+            given = self._reader(frame, at, version, flexible=version >= api.flexible, factor=factor)
             asked = request_reader(api, version)(given)
             request = api.asks(asked, names, version)
         incoming = KafkaIncoming(correlation_id, key, version, client_id, request, asked)
@@ -222,7 +222,7 @@ class KafkaSession:
             body, flexible = self._of_share_session(incoming, response), True
         else:
             api = APIS[key]
-            flexible = api.is_flexible(version)
+            flexible = version >= api.flexible
             told = (
                 api.refuse(incoming.asked, response)
                 if isinstance(response, ApiError)

@@ -17,7 +17,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.refusals import refusal_of
 from raftkafka.model.slices import sliced
-from raftkafka.wire.kafka.api import Api, TopicNames, With
+from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.cluster import on_topic
 from raftkafka.wire.kafka.layout import (
     BOOL,
@@ -31,11 +31,12 @@ from raftkafka.wire.kafka.layout import (
     UUID,
     Field,
     Structure,
+    With,
     array,
     nullable_structure,
     rows,
+    shared_array,
 )
-from raftkafka.wire.kafka.shared_arrays import shared_array
 
 _CONFIG: Final = Structure(
     DescribedConfig,

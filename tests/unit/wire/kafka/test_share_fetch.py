@@ -22,6 +22,8 @@ from raftkafka.model.api.share_fetch import (
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter
 from raftkafka.wire.kafka.layout import Form
+from raftkafka.wire.kafka.readers import reader_of
+from raftkafka.wire.kafka.writers import writer_of
 from raftkafka.wire.session import ROWS_MAX
 from tests.support.kafka_messages import REQUESTS, anything, built
 from tests.unit.wire.kafka.test_consumer_groups import decoded, encoded
@@ -40,7 +42,7 @@ def ask(key, version, **fields):
 
 def body_of(request, version=2):
     out = FlexibleWriter()
-    write = share_forms.APIS[request.api_key].request.writer(Form(version=version, flexible=True))
+    write = writer_of(share_forms.APIS[request.api_key].request, Form(version=version, flexible=True))
     write(out, share_forms.asked(request))
     return out.done()
 
@@ -117,7 +119,7 @@ def test_a_fetch_response_has_each_topic_once_and_does_not_copy_records(version)
     assert (moved.error_code, moved.error_message, moved.current_leader.leader_epoch) == (6, "gone", 9)
     assert [(each.node_id, each.host, each.port) for each in told.node_endpoints] == [(2, "node2", 9092)]
 
-    read = share_forms.APIS[78].response.reader(Form(version=version, flexible=True))
+    read = reader_of(share_forms.APIS[78].response, Form(version=version, flexible=True))
     again = share_forms.answered(78, read(FlexibleReader(encoded(incoming, response), version)))
     assert again.partitions == tuple(response.partitions[at] for at in (0, 2, 1))
 
