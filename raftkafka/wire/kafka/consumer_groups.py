@@ -1,7 +1,4 @@
-"""The consumer protocol of KIP-848: ConsumerGroupHeartbeat (68) and ConsumerGroupDescribe (69). Layer 2.
-
-`heartbeat_frames` has a shortcut for the heartbeats of idle members.
-"""
+"""The consumer protocol of KIP-848: ConsumerGroupHeartbeat (68) and ConsumerGroupDescribe (69). Layer 2."""
 
 from __future__ import annotations
 

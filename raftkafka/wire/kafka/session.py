@@ -13,7 +13,6 @@ from typing import Any, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
-from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeatResponse
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchResponse
 from raftkafka.model.api.produce import ProduceResponse
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse
@@ -22,13 +21,12 @@ from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.features import KAFKA_FEATURES, METADATA_VERSION, SUPPORTED
 from raftkafka.model.ids import NodeId
 from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer, copied
-from raftkafka.wire.kafka import fetch, heartbeat_frames, produce, share_fetch
+from raftkafka.wire.kafka import fetch, produce, share_fetch
 from raftkafka.wire.kafka.api import TopicNames, request_reader, response_writer
 from raftkafka.wire.kafka.apis import (
     API_VERSIONS,
     API_VERSIONS_HIGH,
     APIS,
-    CONSUMER_GROUP_HEARTBEAT,
     FETCH,
     PRODUCE,
     SHARE_ACKNOWLEDGE,
@@ -119,8 +117,6 @@ class KafkaSession:
             raise ProtocolError(
                 f"a Kafka client asks for version {version} of API {key}: {known[0]} to {known[1]} are served"
             )
-        if key == CONSUMER_GROUP_HEARTBEAT and (idle := heartbeat_frames.read(frame, at, version)) is not None:
-            return KafkaIncoming(correlation_id, key, version, client_id, idle, idle)
         request: Request
         asked: Any = None
         names, factor = NotedNames(self._names), ROWS_FACTORS.get(key, 1)
@@ -178,10 +174,6 @@ class KafkaSession:
     def encode_response(self, incoming: Incoming, response: Response | ApiError) -> list[Buffer]:
         """The frame that answers `incoming`; records are not copied."""
         assert isinstance(incoming, KafkaIncoming)
-        if type(response) is ConsumerGroupHeartbeatResponse:
-            whole_frame = heartbeat_frames.write(incoming.correlation_id, response)
-            if whole_frame is not None:
-                return [whole_frame]
         key, version = incoming.api_key, incoming.version
         if incoming.asked is _BARE:
             # A bare token cannot carry an error, so the connection closes instead.

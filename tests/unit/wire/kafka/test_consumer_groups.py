@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import random
 import struct
 
 import pytest
@@ -21,7 +20,6 @@ from raftkafka.model.api.consumer_groups import (
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.kafka_types import unsigned_varint
 from raftkafka.model.rights import AclResourceType
-from raftkafka.wire.kafka import heartbeat_frames
 from raftkafka.wire.session import ROWS_MAX
 from tests.unit.wire.kafka.test_session import ORDERS, Names, session
 
@@ -98,28 +96,6 @@ def test_an_empty_assignment_differs_from_an_unchanged_one(member, assignment, e
 def test_a_refused_heartbeat_has_no_member_and_no_assignment():
     told = int32(0) + b"\0\x6e" + text("why") + NULL + int32(0, 0) + b"\xff" + NO_TAGS
     assert encoded(decoded(68, 1, idle(1)), ApiError(ErrorCode.FENCED_MEMBER_EPOCH, "why")) == told
-
-
-@pytest.mark.parametrize("version", [0, 1])
-def test_the_shortcut_agrees_with_the_layout(version):
-    """A tagged field in the header keeps a request from the shortcut."""
-
-    def outcome(body: bytes, tags: bytes):
-        try:
-            return decoded(68, version, body, tags).request
-        except ProtocolError:
-            return "malformed"
-
-    assert heartbeat_frames.read(memoryview(NO_TAGS + idle(version, instance="i")), 0, version) is not None
-    chance = random.Random(version)
-    names = ["", "g", "gé", "x" * 126, "x" * 127, "x" * 600]
-    for _ in range(500):
-        body = bytearray(idle(version, chance.choice(names), chance.choice(names), chance.choice([None, *names])))
-        if chance.random() < 0.5:
-            body[chance.randrange(len(body))] = chance.choice([0, 1, 2, 0x7F, 0x80, 0xFF])
-        if chance.random() < 0.2:
-            del body[chance.randrange(len(body)) :]
-        assert outcome(bytes(body), NO_TAGS) == outcome(bytes(body), b"\1\5\0")
 
 
 @pytest.mark.parametrize("operations", [False, True])
