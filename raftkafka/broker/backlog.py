@@ -11,7 +11,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import ParamSpec
 
-from raftkafka.broker.turns import in_slices
+from raftkafka.broker.turns import in_slices, turns
 from raftkafka.model.slices import pause
 
 _P = ParamSpec("_P")
@@ -32,6 +32,17 @@ class Backlog:
         if not self._is_working:
             self._is_working = True
             in_slices(self._work)
+
+    def add_soon(self, step: Callable[_P, object], /, *arguments: _P.args, **named: _P.kwargs) -> None:
+        """As `add`, but the step runs in the scheduler's next turn, with the other work of that turn.
+
+        The steps of many backlogs, and the connections that they wake, then share one switch to a greenlet.
+        """
+        self._steps.append(partial(step, *arguments, **named))
+        if not self._is_working:
+            self._is_working = True
+            scheduler = turns()
+            scheduler.wake(scheduler.job(), self._work)
 
     def _work(self) -> None:
         while self._steps:

@@ -9,6 +9,7 @@ value is a tombstone. `consumer.codec` has the records of consumer groups, whose
 
 from __future__ import annotations
 
+from struct import Struct
 from typing import Final
 
 from raftkafka.group.consumer import codec
@@ -28,7 +29,7 @@ from raftkafka.model.ids import (
     PartitionIndex,
     TimestampMs,
 )
-from raftkafka.model.kafka_types import FlexibleReader, Reader, Writer
+from raftkafka.model.kafka_types import STRING_MAX_BYTES, FlexibleReader, Reader, Writer
 
 OFFSET_KEY_VERSION: Final = 1
 OFFSET_VALUE_VERSION: Final = 3
@@ -39,6 +40,11 @@ READ_VERSION_MAX: Final = 4
 FLEXIBLE_VERSION: Final = 4
 
 _MEMBER_MIN_BYTES: Final = 15  # in version 4; 18 in version 0
+_KEY_HEAD: Final = Struct(">hh")
+_VALUE_HEAD: Final = Struct(">hqih")
+_INT16: Final = Struct(">h")
+_INT32: Final = Struct(">i")
+_INT64: Final = Struct(">q")
 
 
 COPIED_EPOCH: Final = LeaderEpoch(-2)
@@ -126,11 +132,7 @@ def encode(record: GroupLogRecord) -> tuple[bytes, bytes | None]:
         ValueError: a string of more than 32,767 bytes.
     """
     if isinstance(record, OffsetRecord):
-        key = Writer(OFFSET_KEY_VERSION)
-        key.string(record.group_id)
-        key.string(record.topic)
-        key.int32(record.partition)
-        return key.done(), None if record.value is None else _encode_offset(record.value)
+        return _encode_offset(record)
     if isinstance(record, ConsumerRecord):
         return codec.encode(record)
     if isinstance(record, ShareRecord):
@@ -144,7 +146,7 @@ def encode_checked(record: GroupLogRecord) -> tuple[bytes, bytes | None]:
     """As `encode`, but it also raises whatever the next coordinator would raise for the result. May pause as `encode`."""
     key, value = encode(record)
     if value is None or isinstance(record, OffsetRecord):
-        # These are the most frequent records, and `Writer` already refuses all in them that `Reader` would.
+        # These are the most frequent records, and `encode` already refuses all in them that `Reader` would.
         return key, value
     if isinstance(record, ConsumerRecord):
         codec.decode_value(record.kind, value)
@@ -176,13 +178,18 @@ def decode(key: bytes, value: bytes | None) -> OffsetRecord | GroupRecord | None
     return None
 
 
-def _encode_offset(value: CommittedOffset) -> bytes:
-    writer = Writer(OFFSET_VALUE_VERSION)
-    writer.int64(value.offset)
-    writer.int32(value.leader_epoch)
-    writer.string(value.metadata)
-    writer.int64(value.commit_timestamp_ms)
-    return writer.done()
+def _encode_offset(record: OffsetRecord) -> tuple[bytes, bytes | None]:
+    """Each commit has one such record for each partition, and a `Writer` would take thirteen calls for it."""
+    group_id, topic, value = record.group_id.encode(), record.topic.encode(), record.value
+    metadata = b"" if value is None else value.metadata.encode()
+    if (longest := max(len(group_id), len(topic), len(metadata))) > STRING_MAX_BYTES:
+        raise ValueError(f"a string of {longest} bytes exceeds Kafka's limit of {STRING_MAX_BYTES}")
+    key = _KEY_HEAD.pack(OFFSET_KEY_VERSION, len(group_id)) + group_id
+    key += _INT16.pack(len(topic)) + topic + _INT32.pack(record.partition)
+    if value is None:
+        return key, None
+    head = _VALUE_HEAD.pack(OFFSET_VALUE_VERSION, value.offset, value.leader_epoch, len(metadata))
+    return key, head + metadata + _INT64.pack(value.commit_timestamp_ms)
 
 
 def _decode_offset(reader: Reader) -> CommittedOffset:

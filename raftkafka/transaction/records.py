@@ -6,6 +6,7 @@ without a value is a tombstone.
 
 from __future__ import annotations
 
+from struct import Struct
 from typing import Final
 
 from raftkafka.model.errors import ProtocolError
@@ -20,6 +21,9 @@ VALUE_VERSION: Final = 1
 _PREVIOUS_ID, _NEXT_ID, _CLIENT_VERSION, _LAST_EPOCH = 0, 1, 2, 1000
 """Tags of the optional fields: int64, int64, int16, int16. Kafka does not store the last epoch, and its readers skip tags that they do not know."""
 _TOPIC_MIN_BYTES: Final = 2
+_HEAD: Final = Struct(">qhib")
+_TIMES: Final = Struct(">qq")
+_NO_TAGS: Final = b"\0"
 
 
 @frozen
@@ -31,17 +35,14 @@ class TransactionRecord:
 
 
 def encode(record: TransactionRecord) -> tuple[bytes, bytes | None]:
-    """Key and value. May pause, unless the record is a tombstone."""
+    """Key and value. May pause, unless the record is a tombstone.
+
+    The next coordinator can read every result: numbers and ids that do not fit are refused here, and the topics have
+    passed the check of their names.
+    """
     key = Writer(KEY_VERSION)
     key.string(record.transactional_id)
     return key.done(), None if record.value is None else _encode_value(record.value)
-
-
-def encode_checked(record: TransactionRecord) -> tuple[bytes, bytes | None]:
-    """As `encode`, but it also raises whatever the next coordinator would raise for the result."""
-    key, value = encode(record)
-    decode(key, value)
-    return key, value
 
 
 def decode(key: bytes, value: bytes | None) -> TransactionRecord | None:
@@ -61,18 +62,14 @@ def decode(key: bytes, value: bytes | None) -> TransactionRecord | None:
 
 def _encode_value(value: Transaction) -> bytes:
     writer = FlexibleWriter(VALUE_VERSION)
-    writer.int64(value.producer_id)
-    writer.int16(value.producer_epoch)
-    writer.int32(value.timeout_ms)
-    writer.int8(value.state)
+    writer.raw(_HEAD.pack(value.producer_id, value.producer_epoch, value.timeout_ms, value.state))
     topics = by_topic(value.partitions)
     writer.count(None if value.state is TransactionState.EMPTY else len(topics))
     for topic, partitions in sliced(topics):
         writer.string(topic)
         writer.int32s(partitions)
-        writer.tagged({})
-    writer.int64(value.updated_ms)
-    writer.int64(value.started_ms)
+        writer.raw(_NO_TAGS)
+    writer.raw(_TIMES.pack(value.updated_ms, value.started_ms))
     tagged = {}
     if value.previous_producer_id != NO_PRODUCER_ID:
         tagged[_PREVIOUS_ID] = value.previous_producer_id.to_bytes(8, "big")

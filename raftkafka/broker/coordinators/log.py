@@ -15,9 +15,12 @@ from functools import partial
 from typing import Final, Generic, Protocol, TypeVar
 
 from raftkafka.broker.backlog import Backlog
+from raftkafka.broker.coordinators.awaited import Awaited
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.responses.pending import Pending
+from raftkafka.broker.responses.timeouts import Timeouts
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
@@ -42,6 +45,7 @@ _UNWRITABLE: Final[Encoded] = []
 
 
 R = TypeVar("R")
+_T = TypeVar("_T")
 
 
 class Loaded(Protocol):
@@ -83,6 +87,7 @@ class CoordinatorLog(Generic[R]):
         self._has_lease = has_lease
         self.outcomes = Backlog()
         """Everything that applies committed records runs here, so that it keeps the order of the log."""
+        self.timeouts = Timeouts()
 
     @property
     def is_led(self) -> bool:
@@ -110,6 +115,11 @@ class CoordinatorLog(Generic[R]):
             self.outcomes.add(settle, ErrorCode.NONE)
         else:
             self.partition.waiting_commits.add(end - 1, self.outcomes.add, settle)
+
+    def awaited(self, respond: Callable[[ErrorCode], _T], *, timeout_s: float) -> tuple[Pending[_T], Settle]:
+        """A response that waits for a commit, and the function that completes it. `respond` may pause."""
+        wait = Awaited(respond, self.timeouts, timeout_s)
+        return wait.answer, wait.settle
 
     async def load_or_retry(self, new_state: Callable[[], _L]) -> _L | None:
         """Read the log into a state from `new_state`. A refused read is the job's problem, and is repeated from the start.
@@ -212,7 +222,7 @@ class CoordinatorLog(Generic[R]):
         return ErrorCode.NOT_COORDINATOR if code is ErrorCode.NONE and not self._has_lease() else code
 
     def _settled(self, checks_lease: bool, settle: Settle, code: ErrorCode) -> None:
-        self.outcomes.add(settle, told_to_clients(self.confirmed(code) if checks_lease else code))
+        self.outcomes.add_soon(settle, told_to_clients(self.confirmed(code) if checks_lease else code))
 
     def _rows(self, records: Iterable[R]) -> Encoded:
         now_ms = self._clock.now_ms()

@@ -1,4 +1,4 @@
-"""Timeouts of groups, and of responses that wait for a commit. Layer 3.
+"""Timeouts of groups. Layer 3.
 
 Thousands can be due at the same moment, for example one session timeout after a failover, so they are served in slices.
 """
@@ -13,15 +13,11 @@ from math import inf
 from typing import Generic, TypeVar
 
 from raftkafka.broker.backlog import Backlog
-from raftkafka.broker.coordinators.log import Settle
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.turns import in_slices
-from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import pause
 
 _K = TypeVar("_K", bound=str)
-_T = TypeVar("_T")
 
 
 class Timers(Generic[_K]):
@@ -78,30 +74,3 @@ class Timers(Generic[_K]):
                 self._timer.cancel()
             self._timer, self._rings_at = None, inf
             self._arm()
-
-
-def awaited(respond: Callable[[ErrorCode], _T], *, timeout_s: float) -> tuple[asyncio.Future[_T], Settle]:
-    """A response that waits for a commit, and the function that completes it. `respond` may pause.
-
-    After the timeout the record may still be committed, so the client gets a retriable error (I18).
-    """
-    loop = asyncio.get_running_loop()
-    answer: asyncio.Future[_T] = loop.create_future()
-
-    def complete(code: ErrorCode) -> None:
-        if not answer.done():
-            try:
-                response = respond(code)
-            except Exception as error:  # noqa: BLE001 - it fails this request, and not the others of the same commit
-                if not answer.done():
-                    answer.set_exception(error)
-                return
-            if not answer.done():
-                answer.set_result(response)
-
-    def settle(code: ErrorCode) -> None:
-        timer.cancel()
-        complete(code)
-
-    timer = loop.call_later(timeout_s, lambda: in_slices(complete, ErrorCode.COORDINATOR_NOT_AVAILABLE))
-    return answer, settle

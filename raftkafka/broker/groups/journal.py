@@ -18,7 +18,6 @@ from typing import Final, TypeVar
 
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded, Settle, told_to_clients
-from raftkafka.broker.coordinators.timers import awaited
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.group.group import Group
@@ -90,7 +89,7 @@ class Journal:
             return respond(_NONE)
         if position > self.appended and self.refusal is not _NONE:
             return respond(self.refusal)
-        answer, settle = awaited(respond, timeout_s=self._timeout_s)
+        answer, settle = self._log.awaited(respond, timeout_s=self._timeout_s)
         if position <= self.appended:
             self._log.when_committed(partial(self._settle, self.appended, [settle]))
         else:

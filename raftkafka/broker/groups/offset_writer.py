@@ -16,7 +16,6 @@ from typing import Final
 
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded, Settle
-from raftkafka.broker.coordinators.timers import awaited
 from raftkafka.broker.groups.journal import Journal
 from raftkafka.group.effects import GroupState, Now
 from raftkafka.group.group import Group
@@ -112,7 +111,7 @@ class OffsetWriter:
                 break
         if not batches:
             return OffsetDeleteResponse(error_code=decision.error_code, topics=decision.topics)
-        answer, settle = awaited(
+        answer, settle = self._log.awaited(
             lambda code: OffsetDeleteResponse(error_code=code, topics=decision.topics if code is _NONE else ()),
             timeout_s=self._timeout_s,
         )
@@ -124,7 +123,7 @@ class OffsetWriter:
         refusal = ErrorCode.GROUP_ID_NOT_FOUND if group is None else group.why_not_delete()
         if group is None or refusal is not _NONE:
             return refusal
-        answer, settle = awaited(lambda code: code, timeout_s=self._timeout_s)
+        answer, settle = self._log.awaited(lambda code: code, timeout_s=self._timeout_s)
         self._delete(group, settle)
         return answer
 

@@ -13,7 +13,6 @@ from functools import partial
 from typing import Any, Final
 
 from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded
-from raftkafka.broker.coordinators.timers import awaited
 from raftkafka.broker.groups.classic_groups import ClassicGroups
 from raftkafka.broker.groups.consumer_groups import ConsumerGroups, Soon
 from raftkafka.broker.groups.offset_writer import OffsetWriter
@@ -22,6 +21,7 @@ from raftkafka.broker.groups.share_groups import ShareGroups
 from raftkafka.broker.groups.share_states import ShareStateKeeper
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.commits import CommitPlan
@@ -248,7 +248,7 @@ class GroupShard:
         if not had_members or group is None or group.membership.members:
             return response
         # The members have left even if the commit fails, and clients do not retry.
-        answer, settle = awaited(lambda _: response, timeout_s=self.parts.commit_timeout_s)
+        answer, settle = self.log.awaited(lambda _: response, timeout_s=self.parts.commit_timeout_s)
         self.parts.journal.in_turn(lambda _: self.log.when_committed(settle))
         return answer
 
@@ -275,7 +275,7 @@ class GroupShard:
         producer: tuple[int, int] | None = None,
         *,
         knows_epochs: bool = True,
-    ) -> Soon[OffsetCommitResponse]:
+    ) -> OffsetCommitResponse | Pending[OffsetCommitResponse]:
         """`rows` are the plan's records. With a `producer` (id and epoch), they take effect when its transaction
         commits. For `knows_epochs`, see `why_not_commit`.
         """
@@ -309,7 +309,7 @@ class GroupShard:
             return plan.refused(error)
         if not plan.records:
             return plan.stored(_NONE)
-        answer, settle = awaited(plan.stored, timeout_s=self.parts.commit_timeout_s)
+        answer, settle = self.log.awaited(plan.stored, timeout_s=self.parts.commit_timeout_s)
         self.offsets.commit(group, plan.records, rows, producer, settle)
         return answer
 

@@ -17,6 +17,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.handlers.group_members import check_group_id
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.responses.pending import Outcome, Pending, mapped
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.commits import CommitPlan, refused_commit
@@ -50,6 +51,9 @@ ANSWER_MAX_CHARS: Final = 8 << 20
 COMMIT_KNOWS_EPOCHS_FROM: Final = 9
 """The first version of Kafka's OffsetCommit for members with the consumer protocol (KIP-848)."""
 
+_Prepared = tuple[CommitPlan, Encoded, Image]
+_Committed = OffsetCommitResponse | Pending[OffsetCommitResponse]
+
 _NONE = ErrorCode.NONE
 _FOR_GROUP_CLIENTS: Final = {
     ErrorCode.NOT_ENOUGH_REPLICAS: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
@@ -78,7 +82,7 @@ class CommittedOffsetsHandler:
             return refused_commit(request, error.code)
         return shard.commit(request, plan, rows, knows_epochs=knows_epochs)
 
-    def _prepared(self, request: OffsetCommit) -> tuple[CommitPlan, Encoded, Image]:
+    def _prepared(self, request: OffsetCommit) -> _Prepared:
         """The commit's plan, its encoded records, and the image that they rest on. May pause.
 
         Raises:
@@ -96,7 +100,7 @@ class CommittedOffsetsHandler:
         then, now = image.topic_ids, self._store.image.topic_ids
         return then is now or all(then.get(each.name) == now.get(each.name) for each in request.topics)
 
-    async def commit_in_transaction(self, _: RequestContext, request: TxnOffsetCommit) -> TxnOffsetCommitResponse:
+    def commit_in_transaction(self, _: RequestContext, request: TxnOffsetCommit) -> Outcome:
         plain = OffsetCommit(
             group_id=request.group_id,
             generation_id=request.generation_id,
@@ -104,24 +108,46 @@ class CommittedOffsetsHandler:
             group_instance_id=request.group_instance_id,
             topics=request.topics,
         )
-        producer = request.producer_id, request.producer_epoch
         try:
             check_group_id(request.group_id)
-            answer = None
-            while answer is None:
-                answer = await self._commit_in_transaction(request, plain, producer)
+            outcome = self._commit_in_transaction(request, plain)
         except ApiError as error:
-            answer = await in_slices(refused_commit, plain, error.code)
-        return TxnOffsetCommitResponse(topics=answer.topics)
+            outcome = refused_commit(plain, error.code)
+        return mapped(outcome, lambda answer: TxnOffsetCommitResponse(topics=answer.topics))
 
-    async def _commit_in_transaction(
-        self, request: TxnOffsetCommit, plain: OffsetCommit, producer: tuple[int, int]
-    ) -> OffsetCommitResponse | None:
-        """None if topics have changed meanwhile. Nothing may pause between the verification and the append."""
-        plan, rows, image = await in_slices(self._prepared, plain)
+    def _commit_in_transaction(self, request: TxnOffsetCommit, plain: OffsetCommit) -> _Committed:
+        """May pause, but not between the verification and the append."""
+        plan, rows, image = self._prepared(plain)
         if not plan.reaches_group or not any(each.partitions for each in plan.topics):
             return plan.stored(_NONE)  # without opening a transaction
+        shard = self._coordinator.shard_of(request.group_id)
+        place, producer = shard.log.partition, (request.producer_id, request.producer_epoch)
+        if not self._verifier.admit_at_once([place], request.transactional_id, producer):
+            return Pending.of(self._verify_and_commit(request, plain, (plan, rows, image)))
+        try:
+            return shard.commit(plain, plan, rows, producer)
+        finally:
+            self._verifier.dismiss([place], request.producer_id)
+
+    async def _verify_and_commit(
+        self, request: TxnOffsetCommit, plain: OffsetCommit, prepared: _Prepared
+    ) -> OffsetCommitResponse:
+        try:
+            while (answer := await self._commit_once_verified(request, plain, prepared)) is None:
+                prepared = await in_slices(self._prepared, plain)
+        except ApiError as error:
+            return await in_slices(refused_commit, plain, error.code)
+        return answer
+
+    async def _commit_once_verified(
+        self, request: TxnOffsetCommit, plain: OffsetCommit, prepared: _Prepared
+    ) -> OffsetCommitResponse | None:
+        """None if topics have changed meanwhile. Nothing may pause between the verification and the append."""
+        plan, rows, image = prepared
+        if not plan.reaches_group:
+            return plan.stored(_NONE)  # all of its topics were deleted
         place = self._coordinator.shard_of(request.group_id).log.partition
+        producer = request.producer_id, request.producer_epoch
         code = await self._verifier.admit(
             [place], request.transactional_id, producer, adds=request.transaction_version >= EPOCH_PER_TRANSACTION
         )

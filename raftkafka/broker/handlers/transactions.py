@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.responses.pending import Outcome, Pending
+from raftkafka.broker.transactions.changes import Decided, converted
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api import transactions as api
@@ -27,20 +31,21 @@ class TransactionsHandler:
         self._groups = groups
         self._store = store
 
-    async def add_partitions(
-        self, _: RequestContext, request: api.AddPartitionsToTxn
-    ) -> api.AddPartitionsToTxnResponse:
+    def add_partitions(self, _: RequestContext, request: api.AddPartitionsToTxn) -> Outcome:
         """All partitions are added, or none."""
-        wanted, unknown = await in_slices(self._places, request)
-        code = ErrorCode.OPERATION_NOT_ATTEMPTED if unknown else _NONE
-        if not unknown:
-            try:
-                shard = self._transactions.shard_of(request.transactional_id)
-                code = await (shard.verify if request.verify_only else shard.add)(request, wanted)
-            except ApiError as error:
-                code = error.code
-        missing = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-        return await in_slices(added_partitions, request, lambda *place: missing if place in unknown else code)
+        wanted, unknown = self._places(request)
+
+        def response(code: ErrorCode) -> api.AddPartitionsToTxnResponse:
+            missing = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+            return added_partitions(request, lambda *place: missing if place in unknown else code)
+
+        if unknown:
+            return response(ErrorCode.OPERATION_NOT_ATTEMPTED)
+        try:
+            shard = self._transactions.shard_of(request.transactional_id)
+        except ApiError as error:
+            return response(error.code)
+        return converted((shard.verify if request.verify_only else shard.add)(request, wanted), response)
 
     def _places(
         self, request: api.AddPartitionsToTxn
@@ -57,39 +62,43 @@ class TransactionsHandler:
                     unknown.add((topic.name, each))
         return frozenset(wanted), unknown
 
-    async def add_offsets(self, _: RequestContext, request: api.AddOffsetsToTxn) -> api.AddOffsetsToTxnResponse:
+    def add_offsets(self, _: RequestContext, request: api.AddOffsetsToTxn) -> Outcome:
         """Add the group's `__consumer_offsets` partition to the transaction."""
-        try:
-            # A producer looks up the group coordinator only after this request, so the topic may not exist yet.
-            await self._groups.topic.require(request.group_id)
-            place = self._groups.topic.partition_of(request.group_id)
-            assert place is not None
-            code = await self._transactions.shard_of(request.transactional_id).add(
-                api.AddPartitionsToTxn(
-                    transactional_id=request.transactional_id,
-                    producer_id=request.producer_id,
-                    producer_epoch=request.producer_epoch,
-                    topics=(),
-                ),
-                frozenset({(OFFSETS_TOPIC, place.partition)}),
-            )
-        except ApiError as error:
-            code = error.code
-        return api.AddOffsetsToTxnResponse(error_code=code)
+        if self._groups.topic.exists:
+            return self._add_offsets(request)
+        # A producer looks up the group coordinator only after this request, so the topic may not exist yet.
+        return Pending.of(self._create_and_add_offsets(request))
 
-    async def end(self, context: RequestContext, request: api.EndTxn) -> api.EndTxnResponse:
+    async def _create_and_add_offsets(self, request: api.AddOffsetsToTxn) -> api.AddOffsetsToTxnResponse:
+        await self._groups.topic.create()
+        outcome = self._add_offsets(request)
+        return await outcome if isinstance(outcome, Pending) else outcome
+
+    def _add_offsets(
+        self, request: api.AddOffsetsToTxn
+    ) -> api.AddOffsetsToTxnResponse | Pending[api.AddOffsetsToTxnResponse]:
+        place = self._groups.topic.partition_of(request.group_id)
+        if place is None:
+            return api.AddOffsetsToTxnResponse(error_code=ErrorCode.COORDINATOR_NOT_AVAILABLE)
         try:
-            code, transaction = await self._transactions.shard_of(request.transactional_id).end(request)
+            shard = self._transactions.shard_of(request.transactional_id)
+        except ApiError as error:
+            return api.AddOffsetsToTxnResponse(error_code=error.code)
+        addition = api.AddPartitionsToTxn(
+            transactional_id=request.transactional_id,
+            producer_id=request.producer_id,
+            producer_epoch=request.producer_epoch,
+            topics=(),
+        )
+        added = shard.add(addition, frozenset({(OFFSETS_TOPIC, place.partition)}))
+        return converted(added, lambda code: api.AddOffsetsToTxnResponse(error_code=code))
+
+    def end(self, context: RequestContext, request: api.EndTxn) -> Outcome:
+        try:
+            shard = self._transactions.shard_of(request.transactional_id)
         except ApiError as error:
             return api.EndTxnResponse(error_code=error.code)
-        is_stale = transaction is not None and transaction.producer_epoch != request.producer_epoch
-        if code is ErrorCode.INVALID_TXN_STATE and is_stale and context.kafka_version < 0:
-            # The commit comes after a timeout. Programs expect the Python client to raise ProducerFencedError then.
-            code = ErrorCode.PRODUCER_FENCED
-        if code is not _NONE or transaction is None or request.transaction_version < EPOCH_PER_TRANSACTION:
-            return api.EndTxnResponse(error_code=code)
-        producer_id, epoch = next_producer(transaction)
-        return api.EndTxnResponse(producer_id=producer_id, producer_epoch=epoch)
+        return converted(shard.end(request), partial(_ended, request, context.kafka_version < 0))
 
     async def write_markers(self, context: RequestContext, request: api.WriteTxnMarkers) -> api.WriteTxnMarkersResponse:
         response = await self._transactions.writer.write(request)
@@ -108,6 +117,18 @@ class TransactionsHandler:
             ]
 
         return api.WriteTxnMarkersResponse(markers=tuple(await in_slices(results)))
+
+
+def _ended(request: api.EndTxn, is_native: bool, decided: Decided) -> api.EndTxnResponse:
+    code, transaction = decided
+    is_stale = transaction is not None and transaction.producer_epoch != request.producer_epoch
+    if code is ErrorCode.INVALID_TXN_STATE and is_stale and is_native:
+        # The commit comes after a timeout. Programs expect the Python client to raise ProducerFencedError then.
+        code = ErrorCode.PRODUCER_FENCED
+    if code is not _NONE or transaction is None or request.transaction_version < EPOCH_PER_TRANSACTION:
+        return api.EndTxnResponse(error_code=code)
+    producer_id, epoch = next_producer(transaction)
+    return api.EndTxnResponse(producer_id=producer_id, producer_epoch=epoch)
 
 
 def routes(services: Services) -> Routes:

@@ -6,16 +6,14 @@ that is not known to be committed is reported with an unknown outcome (I18).
 
 from __future__ import annotations
 
-import asyncio
 from abc import abstractmethod
 from collections.abc import Callable
-from math import inf
 from typing import Any, Final
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.responses.pending import Pending
-from raftkafka.broker.turns import in_slices
+from raftkafka.broker.responses.timeouts import Timeouts
 from raftkafka.model.api.produce import ProducePartitionResponse, ProduceResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced_rows
@@ -23,47 +21,17 @@ from raftkafka.replica.append_state import Countdown
 
 UNKNOWN_OUTCOME: Final = "appended, but not known to be committed: the outcome is unknown"
 
-TIMEOUT_STEP_S: Final = 0.02
-"""The waiting requests are searched for expired ones at most this often."""
-
 _NONE: Final = ErrorCode.NONE
 
 
-class PendingProduces:
-    """The waiting requests of a broker. They share one timer, because nearly all of them end long before their deadline."""
+class PendingProduces(Timeouts):
+    """The waiting requests of a broker."""
 
-    __slots__ = ("_due_at", "_loop", "_timer", "deadlines", "has_lease")
+    __slots__ = ("has_lease",)
 
     def __init__(self, has_lease: Callable[[], bool]) -> None:
+        super().__init__(WAIT_MAX_S)
         self.has_lease = has_lease
-        self.deadlines: dict[Commits, float] = {}
-        self._loop = asyncio.get_running_loop()
-        self._timer: asyncio.TimerHandle | None = None
-        self._due_at = inf
-
-    def add(self, request: Commits, timeout_s: float) -> None:
-        deadline = self.deadlines[request] = self._loop.time() + (min(WAIT_MAX_S, timeout_s))
-        if deadline < self._due_at:
-            self._wake_at(deadline)
-
-    def _wake_at(self, due_at: float) -> None:
-        if self._timer is not None:
-            self._timer.cancel()
-        self._due_at = due_at
-        self._timer = self._loop.call_at(due_at, in_slices, self._expire, due_at)
-
-    def _expire(self, due_at: float) -> None:
-        now, earliest = max(due_at, self._loop.time()), inf  # a timer may fire slightly early
-        if due_at == self._due_at:
-            self._timer, self._due_at = None, inf
-        for request in sliced_rows(list(self.deadlines)):
-            deadline = self.deadlines.get(request, inf)
-            if deadline <= now:
-                request.expire()
-            elif deadline < earliest:
-                earliest = deadline
-        if (due_at := max(earliest, now + TIMEOUT_STEP_S)) < self._due_at:
-            self._wake_at(due_at)
 
 
 class Commits(Countdown):

@@ -17,7 +17,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.model.ids import ProducerId
 from raftkafka.model.settings.values import TransactionSettings
 from raftkafka.ports.clock import Clock
-from raftkafka.transaction.records import encode_checked
+from raftkafka.transaction.records import encode
 
 
 class TransactionCoordinator(Shards[TransactionShard]):
@@ -47,7 +47,7 @@ class TransactionCoordinator(Shards[TransactionShard]):
             epoch=partition.leader_epoch,
             clock=self._clock,
             has_lease=self.has_lease,
-            encode=encode_checked,
+            encode=encode,
         )
         return TransactionShard(
             log=log,

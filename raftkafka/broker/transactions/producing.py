@@ -51,8 +51,22 @@ class TransactionalProduce:
 
     def __call__(self, context: RequestContext, request: Produce) -> Outcome:
         name = request.transactional_id
-        if name is None or not (name in self._last or self._needs_verifying(request)):
+        if name is None or (name not in self._last and self._continues(request)):
             return self._append(context, request)
+        opening = None if name in self._last else self._opening_unless_mixed(request)
+        if opening is not None and not opening:
+            return self._append(context, request)
+        # Another connection may have queued a request during a pause.
+        if opening is not None and len(opening) == 1 and name not in self._last:
+            ((producer, places),) = opening.items()
+            partitions = list(places.values())
+            if self._verifier.admit_at_once(partitions, name, producer):
+                own = self._last[name] = asyncio.get_running_loop().create_future()
+                try:
+                    return self._append(context, request)  # it may pause, so later requests have to wait
+                finally:
+                    self._verifier.dismiss(partitions, producer[0])
+                    self._leave(name, own)
         request = replace(request, partitions=tuple([copied(each) for each in sliced(request.partitions)]))
         # The request takes its place now, because the next one may be dispatched before a task starts.
         before, self._last[name] = self._last.get(name), asyncio.get_running_loop().create_future()
@@ -62,16 +76,16 @@ class TransactionalProduce:
             return None
         return Pending.of(self._verified(request, append))
 
-    def _needs_verifying(self, request: Produce) -> bool:
-        """The loop passes the usual request, which continues one transaction in all its rows, without parsing headers."""
+    def _continues(self, request: Produce) -> bool:
+        """Whether all rows continue one transaction, as they usually do. This parses no headers."""
         first, find = None, self._replicas.find
         for row in sliced_sparsely(request.partitions):
             partition = find((row.topic_id, row.partition))
             producer = _producer_of(row.records) if len(row.records) >= HEADER_BYTES else (-1, -1)
             first = first or producer
             if partition is None or producer != first or not partition.log.producers.is_open(*producer):
-                return self._is_mixed(request) or bool(self._opening(request))
-        return False
+                return False
+        return True
 
     def _transactional(self, request: Produce) -> Iterator[tuple[int, Partition, BatchHeader]]:
         """The transactional batches for partitions that this broker leads, with their indexes in the request."""
@@ -91,10 +105,12 @@ class TransactionalProduce:
             return False
         return len({(each.producer_id, each.producer_epoch) for _, _, each in self._transactional(request)}) > 1
 
-    def _opening(self, request: Produce) -> dict[tuple[int, int], dict[int, Partition]]:
+    def _opening_unless_mixed(self, request: Produce) -> dict[tuple[int, int], dict[int, Partition]] | None:
         """The partitions in which this request opens a transaction, by producer (id and epoch) and index in the
         request.
         """
+        if self._is_mixed(request):
+            return None
         found: dict[tuple[int, int], dict[int, Partition]] = {}
         for at, partition, header in self._transactional(request):
             producer = header.producer_id, header.producer_epoch
@@ -110,6 +126,8 @@ class TransactionalProduce:
     async def _verified(self, request: Produce, append: _Append) -> ProduceResponse:
         refused, outcome = await append()
         answer = await outcome if isinstance(outcome, Pending) else outcome
+        if not refused and isinstance(answer, ProduceResponse):
+            return answer
         return await in_slices(self._merged, request, refused, answer)
 
     @staticmethod
@@ -134,10 +152,10 @@ class TransactionalProduce:
     async def _appended(
         self, context: RequestContext, request: Produce, name: str
     ) -> tuple[dict[int, ErrorCode], Outcome]:
-        if await in_slices(self._is_mixed, request):
+        opening = await in_slices(self._opening_unless_mixed, request)
+        if opening is None:
             return dict.fromkeys(range(len(request.partitions)), ErrorCode.INVALID_PRODUCER_ID_MAPPING), None
         refused: dict[int, ErrorCode] = {}
-        opening = await in_slices(self._opening, request)
         try:
             for producer, places in opening.items():
                 code = await self._verifier.admit(list(places.values()), name, producer, adds=request.adds_partitions)
@@ -164,6 +182,10 @@ class TransactionalProduce:
                 await runner.idle(asyncio.shield(before))  # The queue may be long, and each request has a timeout.
             return await append()
         finally:
-            own.set_result(None)
-            if self._last.get(name) is own:
-                del self._last[name]
+            self._leave(name, own)
+
+    def _leave(self, name: str, own: asyncio.Future[None]) -> None:
+        """Let the next request of this transactional id go on."""
+        own.set_result(None)
+        if self._last.get(name) is own:
+            del self._last[name]

@@ -7,20 +7,23 @@ that leadership lasts (T7).
 
 from __future__ import annotations
 
-import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
+from operator import itemgetter
 from typing import Final
 
-from raftkafka.broker.coordinators.log import CoordinatorLog
+from raftkafka.broker.backlog import Backlog
+from raftkafka.broker.coordinators.log import CoordinatorLog, Settle
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.transactions.backup_hold import CommitHold
+from raftkafka.broker.transactions.changes import Change, Decided, Judge, converted, wake
 from raftkafka.broker.transactions.marker_writing import MarkerSender
-from raftkafka.broker.transactions.timeouts import STORE_TIMEOUT_S, Aborts, Deadlines
+from raftkafka.broker.transactions.timeouts import Aborts, Deadlines
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.transactions import AddPartitionsToTxn, EndTxn
 from raftkafka.model.errors import ErrorCode
@@ -38,13 +41,13 @@ from raftkafka.transaction.transaction import TopicPartitionTuple, Transaction, 
 _log = logging.getLogger("raftkafka.transactions")
 _NONE: Final = ErrorCode.NONE
 STORE_RETRY_S: Final = 1.0
-CONCURRENT_WAIT_S: Final = 1.0
-"""How long a request waits for the end of the last transaction before it is refused."""
 TRANSACTIONS_MAX: Final = 100_000
 """Maximum number of transactional ids per partition."""
 
 
 class TransactionShard:
+    """It is the `States` of its requests (`changes.py`)."""
+
     def __init__(
         self,
         *,
@@ -63,12 +66,12 @@ class TransactionShard:
         self._settings = settings
         self._clock = clock
         self._sender = sender
-        self._take_id = take_id
+        self.take_id = take_id
         self._transactions: dict[str, Transaction] = {}
-        self._underway: set[str] = set()
-        """Ids with a record that is appended and not committed yet."""
-        self._changed: dict[str, asyncio.Future[None]] = {}
-        """Futures by transactional id; each completes when its transaction next changes."""
+        self.underway: set[str] = set()
+        self.waiting: dict[str, dict[Change, None]] = {}
+        self.timeouts = log.timeouts
+        self._writes = Backlog()
         self._deadlines = Deadlines(lambda: self._tasks.start(TaskKind.TRANSACTION_TIMEOUTS, self._abort_overdue))
         self._is_aborting = False
         self._decisions = 0
@@ -76,7 +79,7 @@ class TransactionShard:
         self._tasks = background.Tasks()
         self._unresumed: deque[Transaction] | None = None
         """None until the log is read. A load that restarts must not finish a transaction twice."""
-        self._closed = False
+        self.is_closed = False
 
     def __iter__(self) -> Iterator[Transaction]:
         return iter(list(self._transactions.values()))
@@ -87,16 +90,20 @@ class TransactionShard:
         """Load the log once its current contents are committed."""
 
         def begin(code: ErrorCode) -> None:
-            if code is _NONE and not self._closed:
+            if code is _NONE and not self.is_closed:
                 self._tasks.start(TaskKind.TRANSACTION_LOAD, self._load, of=self.log.partition)
 
         self.log.when_committed(begin)
 
     def close(self) -> None:
-        self._closed = True
+        self.is_closed = True
         self._deadlines.stop()
         self._tasks.cancel()
-        for name in list(self._changed):
+        if self.waiting:
+            self.log.outcomes.add(self._refuse_waiting)
+
+    def _refuse_waiting(self) -> None:
+        for name in sliced(list(self.waiting)):
             self._tell_changed(name)
 
     async def _load(self) -> None:
@@ -125,9 +132,7 @@ class TransactionShard:
 
     # Requests
 
-    async def begin(
-        self, transactional_id: str, *, timeout_ms: int, asked: tuple[int, int]
-    ) -> tuple[ErrorCode, Transaction | None]:
+    async def begin(self, transactional_id: str, *, timeout_ms: int, asked: tuple[int, int]) -> Decided:
         """Handle InitProducerId. The returned transaction carries the producer's id and epoch."""
         if transactional_id not in self._transactions and len(self._transactions) >= TRANSACTIONS_MAX:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE, None
@@ -143,8 +148,8 @@ class TransactionShard:
             ),
         )
 
-    async def add(self, request: AddPartitionsToTxn, partitions: frozenset[TopicPartitionTuple]) -> ErrorCode:
-        code, _ = await self._decide(
+    def add(self, request: AddPartitionsToTxn, partitions: frozenset[TopicPartitionTuple]) -> Pending[ErrorCode]:
+        decided = self._decide(
             request.transactional_id,
             lambda known, _: decide.add(
                 known,
@@ -155,10 +160,10 @@ class TransactionShard:
                 client_version=request.transaction_version,
             ),
         )
-        return code
+        return converted(decided, itemgetter(0))
 
-    async def verify(self, request: AddPartitionsToTxn, partitions: frozenset[TopicPartitionTuple]) -> ErrorCode:
-        code, _ = await self._decide(
+    def verify(self, request: AddPartitionsToTxn, partitions: frozenset[TopicPartitionTuple]) -> Pending[ErrorCode]:
+        decided = self._decide(
             request.transactional_id,
             lambda known, _: Decision(
                 error=decide.verify(
@@ -166,10 +171,17 @@ class TransactionShard:
                 )
             ),
         )
-        return code
+        return converted(decided, itemgetter(0))
 
-    async def end(self, request: EndTxn) -> tuple[ErrorCode, Transaction | None]:
-        return await self._decide(
+    def has(self, name: str, producer: tuple[int, int], partitions: frozenset[TopicPartitionTuple]) -> bool:
+        """Whether `verify` would succeed without waiting."""
+        if self.is_closed or name in self.underway:
+            return False  # the record in flight may end the transaction
+        known = self._transactions.get(name)
+        return decide.verify(known, producer_id=producer[0], epoch=producer[1], partitions=partitions) is _NONE
+
+    def end(self, request: EndTxn) -> Pending[Decided]:
+        return self._decide(
             request.transactional_id,
             lambda known, new_id: decide.end(
                 known,
@@ -180,91 +192,53 @@ class TransactionShard:
                 raises_epoch=request.transaction_version >= EPOCH_PER_TRANSACTION,
                 new_id=new_id,
             ),
+            raises=False,
         )
 
-    async def _decide(
-        self, name: str, judge: Callable[[Transaction | None, ProducerId | None], Decision]
-    ) -> tuple[ErrorCode, Transaction | None]:
-        """The answer, and the transaction to which it belongs.
-
-        A request that arrives before the previous transaction is complete waits for it, which avoids the client's retry
-        backoff.
-        """
-        deadline = asyncio.get_running_loop().time() + CONCURRENT_WAIT_S
-        new_id: ProducerId | None = None
-        while not self._closed:
-            if name not in self._underway:
-                known = self._transactions.get(name)
-                decision = judge(known, new_id)
-                if decision.needs_id:
-                    new_id = await self._take_id()
-                    continue  # the state may have changed meanwhile
-                if decision.store is not None:
-                    code = await self._stored(decision.store)
-                    if code is not _NONE or decision.error is _NONE:
-                        return code, decision.store
-                elif decision.error is not ErrorCode.CONCURRENT_TRANSACTIONS:
-                    return decision.error, known
-            if not await self._changes(name, deadline):
-                return ErrorCode.CONCURRENT_TRANSACTIONS, None
-        return ErrorCode.NOT_COORDINATOR, None
-
-    async def _changes(self, name: str, until: float) -> bool:
-        """Whether the transaction has changed before the loop's time `until`."""
-        changed = self._changed.get(name)
-        if changed is None:
-            changed = self._changed[name] = asyncio.get_running_loop().create_future()
-        try:
-            async with asyncio.timeout_at(until):
-                await asyncio.shield(changed)
-        except TimeoutError:
-            return False
-        return True
-
-    def _tell_changed(self, name: str) -> None:
-        changed = self._changed.pop(name, None)
-        if changed is not None:
-            changed.set_result(None)
-
-    async def _stored(self, transaction: Transaction) -> ErrorCode:
-        try:
-            async with asyncio.timeout(STORE_TIMEOUT_S):
-                return await asyncio.shield(self._store(transaction))
-        except TimeoutError:
-            return ErrorCode.COORDINATOR_NOT_AVAILABLE  # the record may still be committed: the client asks again
+    def _decide(self, name: str, judge: Judge, *, raises: bool = True) -> Pending[Decided]:
+        change = Change(self, name, judge, raises=raises)
+        change.attempt()
+        return change.answer
 
     # States
 
-    def _store(self, transaction: Transaction) -> asyncio.Future[ErrorCode]:
-        """Append the next state; it is in force once it is committed."""
+    def store(self, transaction: Transaction, then: Settle) -> None:
+        """Append the next state; it is in force once it is committed. `then` gets the outcome, in a later call."""
         name = transaction.transactional_id
-        self._underway.add(name)
-        stored: asyncio.Future[ErrorCode] = asyncio.get_running_loop().create_future()
+        self.underway.add(name)
 
         def settle(code: ErrorCode) -> None:
             if code is _NONE and self._hold.defers(transaction, partial(self.log.outcomes.add, settle, code)):
                 return
-            self._underway.discard(name)
-            if code is _NONE and not self._closed:
+            self.underway.discard(name)
+            if code is _NONE and not self.is_closed:
                 self.committing.pop(name, None)
                 self._transactions[name] = transaction
                 self._deadlines.note(transaction, self._clock.now_ms())
                 if transaction.state.is_decided:
                     self._begin_finishing(transaction)
-            if not stored.done():  # cancelling the waiting task also cancels this future
-                stored.set_result(code)
+            then(code)
             self._tell_changed(name)
 
         def write() -> None:
             records = [TransactionRecord(transactional_id=name, value=transaction)]
             rows = self.log.encoded(records)  # may pause: the id accepts no other change meanwhile
-            if self._closed:
+            if self.is_closed:
                 settle(ErrorCode.NOT_COORDINATOR)
             else:
                 self.log.append(records, settle, rows=rows)
 
-        in_slices(write)
+        self._writes.add_soon(write)
+
+    def _stored(self, transaction: Transaction) -> Pending[ErrorCode]:
+        """As `store`, for background work, which waits without a timeout."""
+        stored: Pending[ErrorCode] = Pending()
+        self.store(transaction, stored.set_result)
         return stored
+
+    def _tell_changed(self, name: str) -> None:
+        if changes := self.waiting.pop(name, None):
+            wake(self, changes)
 
     def _begin_finishing(self, transaction: Transaction, *, is_recovered: bool = False) -> None:
         if transaction.state is TransactionState.PREPARE_COMMIT:
@@ -276,7 +250,7 @@ class TransactionShard:
     async def _finish(self, transaction: Transaction, number: int, *, is_recovered: bool) -> None:
         """Tell every partition the outcome, then note that the transaction is complete."""
         # An attempt that failed may have completed it. Another marker could then end the next transaction (I10).
-        while transaction.transactional_id in self._underway:
+        while transaction.transactional_id in self.underway:
             await sleep(STORE_RETRY_S)  # The job is not idle: it waits for a commit.
         if self._transactions.get(transaction.transactional_id) is not transaction:
             return
@@ -288,12 +262,12 @@ class TransactionShard:
             raises_epoch=transaction.raises_epoch and not is_recovered,
         )
         while True:
-            code = await self._store(decide.completed(transaction, now_ms=self._clock.now_ms()))
+            code = await self._stored(decide.completed(transaction, now_ms=self._clock.now_ms()))
             if code is _NONE:
                 runner.succeeded()
                 return
             # A lapsed lease is no reason to give up: it may return, and then no other coordinator comes.
-            if self._closed:
+            if self.is_closed:
                 return  # the next coordinator finds the decision in the log
             runner.failed(f"{self.log.partition} cannot store that the transaction is complete: {code.name}")
             await runner.pause(STORE_RETRY_S)
@@ -309,7 +283,7 @@ class TransactionShard:
                 clock=self._clock,
                 get=self.get,
                 may_change=self._may_change,
-                store=self._store,
+                store=self._stored,
                 change=self._decide,
             )
             await aborts.run()
@@ -317,24 +291,24 @@ class TransactionShard:
             self._is_aborting = False
 
     def _may_change(self, name: str) -> bool:
-        return name not in self._underway and self.log.is_led and not self._closed
+        return name not in self.underway and self.log.is_led and not self.is_closed
 
     def sweep(self) -> None:
         """Forget ids that no producer uses. May pause."""
         now_ms, expiration_ms = self._clock.now_ms(), self._settings.id_expiration_ms
         for name in sliced(list(self._transactions)):
-            if self._closed or not self.is_loaded or not self.log.is_led:
+            if self.is_closed or not self.is_loaded or not self.log.is_led:
                 return
-            known = None if name in self._underway else self._transactions.get(name)
+            known = None if name in self.underway else self._transactions.get(name)
             with background.contained(TaskKind.TRANSACTION_EXPIRY, of=name):
                 if known is not None and decide.is_expired(known, now_ms=now_ms, expiration_ms=expiration_ms):
                     self._expire(name)
 
     def _expire(self, name: str) -> None:
-        self._underway.add(name)
+        self.underway.add(name)
 
         def settle(code: ErrorCode) -> None:
-            self._underway.discard(name)
+            self.underway.discard(name)
             if code is _NONE:
                 self._transactions.pop(name, None)
             self._tell_changed(name)

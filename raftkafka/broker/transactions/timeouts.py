@@ -13,6 +13,7 @@ from typing import Final
 
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.transactions.changes import STORE_TIMEOUT_S, Decided, Judge
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
@@ -25,8 +26,6 @@ from raftkafka.transaction.transaction import Transaction, TransactionState
 
 _log = logging.getLogger("raftkafka.transactions")
 
-STORE_TIMEOUT_S: Final = 10.0
-"""The longest wait for the commit of a transaction's next state."""
 ABORTS_MAX: Final = 20
 """How many transactions that have timed out are aborted at the same time."""
 AGAIN_S: Final = 0.2
@@ -93,7 +92,7 @@ class Aborts:
     """False while another change of the transaction is being stored, and after the shard has lost its partition."""
     store: Callable[[Transaction], asyncio.Future[ErrorCode]]
     """Appends a transaction's next state."""
-    change: Callable[[str, Callable[[Transaction | None, ProducerId | None], Decision]], Awaitable[object]]
+    change: Callable[[str, Judge], Awaitable[Decided]]
     """Stores a decision, and first gets a new producer id if the decision needs one."""
 
     async def run(self) -> None:

@@ -25,6 +25,8 @@ from raftkafka.ports.peer import Peers, PeerUnavailableError
 from raftkafka.transaction.transaction import TopicPartitionTuple, by_topic
 
 ATTEMPTS_MAX: Final = 3
+AT_ONCE_MAX: Final = 16
+"""The most partitions that are verified without a pause."""
 PURPOSE: Final = "transactions"
 _NONE: Final = ErrorCode.NONE
 _BUSY: Final = ErrorCode.CONCURRENT_TRANSACTIONS
@@ -48,6 +50,27 @@ class Verifier:
         self._timeout_s = timeout_s
         self.queued: dict[str, asyncio.Future[None]] = {}
         """By transactional id: completes when the latest request that waits for a verification has been appended."""
+
+    def admit_at_once(self, partitions: Sequence[Partition], transactional_id: str, producer: tuple[int, int]) -> bool:
+        """As `admit`, if this broker is the coordinator and the transaction has the partitions already. Never pauses.
+
+        False decides nothing and changes nothing: the caller then awaits `admit`.
+        """
+        if len(partitions) > AT_ONCE_MAX:
+            return False
+        closed = [each for each in partitions if not each.log.producers.is_open(*producer)]
+        if not closed:
+            return True
+        try:
+            shard = self._transactions.shard_of(transactional_id)
+        except ApiError:
+            return False
+        places = frozenset([(each.topic, each.topic_partition.partition) for each in closed])
+        if not shard.has(transactional_id, producer, places):
+            return False
+        for each in closed:
+            each.log.producers.allow(*producer)
+        return True
 
     async def admit(
         self, partitions: Sequence[Partition], transactional_id: str, producer: tuple[int, int], *, adds: bool

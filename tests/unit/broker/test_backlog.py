@@ -32,3 +32,12 @@ async def test_a_failed_step_is_reported_and_later_ones_run():
     backlog.add(done.append, 1)
     await largest_step(done.__len__, 1)
     assert [type(each) for each in reported] == [ValueError]
+
+
+async def test_a_step_for_the_next_turn_keeps_its_place():
+    backlog, done = Backlog(), []
+    backlog.add_soon(done.append, 1)
+    backlog.add(done.append, 2)
+    assert not done
+    await asyncio.sleep(0)
+    assert done == [1, 2]

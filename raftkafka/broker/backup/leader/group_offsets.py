@@ -11,7 +11,6 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from raftkafka.broker.coordinators.timers import awaited
 from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.turns import in_slices
@@ -79,7 +78,7 @@ def _commit_offsets(services: Services, shard: GroupShard, restored: GroupPositi
     group = shard.parts.group(restored.group_id)
     if isinstance(group.membership, ShareMembership):
         raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND)  # Here, a share group has this name.
-    outcome, settle = awaited(lambda code: code, timeout_s=COMMIT_TIMEOUT_S)
+    outcome, settle = shard.log.awaited(lambda code: code, timeout_s=COMMIT_TIMEOUT_S)
     with unpaused():
         shard.offsets.commit(group, records, shard.log.encoded(records), None, settle)
     return outcome

@@ -1,0 +1,39 @@
+"""A response that waits for the commit of a coordinator's records. Layer 3."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Generic, TypeVar
+
+from raftkafka.broker.responses.pending import Pending
+from raftkafka.broker.responses.timeouts import Timeouts
+from raftkafka.model.errors import ErrorCode
+
+_T = TypeVar("_T")
+
+
+class Awaited(Generic[_T]):
+    """`respond` makes the `answer` from the outcome of the commit, and may pause."""
+
+    __slots__ = ("_respond", "_timeouts", "answer")
+
+    def __init__(self, respond: Callable[[ErrorCode], _T], timeouts: Timeouts, timeout_s: float) -> None:
+        self.answer: Pending[_T] = Pending()
+        self._respond = respond
+        self._timeouts = timeouts
+        timeouts.add(self, timeout_s)
+
+    def settle(self, code: ErrorCode) -> None:
+        """Only the first outcome counts."""
+        if self._timeouts.deadlines.pop(self, None) is None or self.answer.cancelled():
+            return
+        try:
+            response = self._respond(code)
+        except Exception as error:  # noqa: BLE001 - it fails this request, and not the others of the same commit
+            self.answer.set_exception(error)
+        else:
+            self.answer.set_result(response)
+
+    def expire(self) -> None:
+        """The records may still be committed, so the client gets a retriable error (I18)."""
+        self.settle(ErrorCode.COORDINATOR_NOT_AVAILABLE)
