@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from functools import partial
+from pathlib import Path
 from statistics import median
 from typing import Final, NamedTuple, TypeVar
 
@@ -14,11 +15,11 @@ from benchmarks.comparison import BROKERS, quotient
 from benchmarks.figures import Figure
 from benchmarks.load.brokers import Brokers, apache_kafka, raftkafka
 from benchmarks.load.control import Control
-from benchmarks.load.generator import Load, Sample
+from benchmarks.load.generator import Load
 from benchmarks.load.workloads import Shape, Variant, shape_of
 from benchmarks.processes import compilers_first
 from benchmarks.scenarios.plan import Plan
-from benchmarks.service import RECORDS_PER_S, Delays, service_on
+from benchmarks.service import RECORDS_PER_S, service_on
 from benchmarks.warming import WarmUp, warm
 
 VARIANTS: Final = {"plain": Variant(), "secured": Variant(tls=True, logins=True, codec="lz4")}
@@ -49,13 +50,7 @@ class Side(NamedTuple):
 def compared(plan: Plan, variant_name: str, nodes: int) -> Iterator[Figure]:
     """The ratios of raftkafka to Apache Kafka for the workloads in `plan.shapes`."""
     variant = VARIANTS[variant_name]._replace(replicas=nodes)
-    with ExitStack() as stack:
-        kafka = stack.enter_context(apache_kafka(nodes, plan.directory, _kafkas_defaults(nodes), logins=variant.logins))
-        ours = stack.enter_context(raftkafka(variant._replace(syncs=True), plan.directory, {}))
-        sides = [
-            Side(brokers, stack.enter_context(Control(brokers.ports, brokers.authority)))
-            for brokers in (ours, kafka.for_variant(variant))
-        ]
+    with both_sides(variant, plan.directory) as sides:
         for workload in plan.shapes:
             name = f"{variant_name}, {'1 node' if nodes == 1 else f'{nodes} nodes'}: {workload}"
             if workload == SERVICE:
@@ -64,23 +59,39 @@ def compared(plan: Plan, variant_name: str, nodes: int) -> Iterator[Figure]:
                 yield _produce(plan, name, sides, SHAPES.get(workload) or shape_of(workload), variant.codec)
 
 
+@contextmanager
+def both_sides(variant: Variant, directory: Path) -> Iterator[list[Side]]:
+    """raftkafka and then Apache Kafka, each with its default settings and a node for each of the variant's replicas."""
+    nodes = variant.replicas
+    with ExitStack() as stack:
+        kafka = stack.enter_context(apache_kafka(nodes, directory, _kafkas_defaults(nodes), logins=variant.logins))
+        ours = stack.enter_context(raftkafka(variant._replace(syncs=True), directory, {}))
+        yield [
+            Side(brokers, stack.enter_context(Control(brokers.ports, brokers.authority)))
+            for brokers in (ours, kafka.for_variant(variant))
+        ]
+
+
 def _kafkas_defaults(nodes: int) -> dict[str, str]:
     """The tests' broker has other values for these settings."""
     return {
         "log.cleaner.backoff.ms": "15000",
         "log.initial.task.delay.ms": "30000",
         "offsets.topic.replication.factor": str(min(nodes, 3)),
+        "transaction.state.log.num.partitions": "50",
+        "transaction.state.log.replication.factor": str(min(nodes, 3)),
+        "transaction.state.log.min.isr": str(min(nodes, 2)),
     }
 
 
 def _produce(plan: Plan, name: str, sides: Sequence[Side], shape: Shape, codec: str) -> Figure:
     ours, theirs = loads = [Load(*side, shape, codec) for side in sides]
     warm_up = theirs.warm_up(plan.seconds, 0, time_max_s=plan.warm_up_s)
-    samples = _take_turns(plan, sides, [ours.produce, theirs.produce])
+    samples = take_turns(plan, sides, [ours.produce, theirs.produce])
     for load in loads:
         load.delete_topic()
     field, unit = ("requests_per_s", "requests/s") if shape.counts_requests else ("megabytes_per_s", "MB/s")
-    return _figure(name, unit, field, samples, warm_up)
+    return figure_of(name, unit, field, samples, warm_up)
 
 
 def _service(plan: Plan, name: str, sides: Sequence[Side]) -> list[Figure]:
@@ -88,11 +99,11 @@ def _service(plan: Plan, name: str, sides: Sequence[Side]) -> list[Figure]:
         jvms, busy_run = sides[1].brokers.pids, partial(theirs.run, plan.seconds, _WARMING_RECORDS_PER_S)
         with compilers_first(jvms):
             warm_up = warm(lambda: busy_run().compiler_cores, now=time.monotonic, time_max_s=plan.warm_up_s * len(jvms))
-        delays = _take_turns(plan, sides, [ours.run, theirs.run])
-    return [_figure(f"{name} {rank}", "ms", f"{rank}_ms", delays, warm_up) for rank in ("p50", "p99")]
+        delays = take_turns(plan, sides, [ours.run, theirs.run])
+    return [figure_of(f"{name} {rank}", "ms", f"{rank}_ms", delays, warm_up) for rank in ("p50", "p99")]
 
 
-def _take_turns(plan: Plan, sides: Sequence[Side], plays: Sequence[Callable[[float], _T]]) -> list[list[_T]]:
+def take_turns(plan: Plan, sides: Sequence[Side], plays: Sequence[Callable[[float], _T]]) -> list[list[_T]]:
     """The results of each side. A short first turn creates the files, and does not count."""
 
     def turn(play: Callable[[float], _T], seconds: float) -> _T:
@@ -107,11 +118,13 @@ def _take_turns(plan: Plan, sides: Sequence[Side], plays: Sequence[Callable[[flo
     return [list(side) for side in zip(*turns[1:], strict=True)]
 
 
-def _figure(name: str, unit: str, field: str, sides: Sequence[Sequence[Sample | Delays]], warm_up: WarmUp) -> Figure:
+def figure_of(name: str, unit: str, field: str, sides: Sequence[Sequence[object]], warm_up: WarmUp) -> Figure:
+    """The ratio of one field of the turns, which also have `broker_cores` and `client_cores`."""
+
     def column(field: str) -> list[list[float]]:
         return [[getattr(turn, field) for turn in side] for side in sides]
 
-    figure = quotient(name, unit, column(field), target=None, lower_is_better=unit == "ms")
+    figure = quotient(name, unit, column(field), target=None, lower_is_better=not unit.endswith("/s"))
     for cores in ("broker_cores", "client_cores"):
         figure.remarks[cores] = dict(zip(BROKERS, map(median, column(cores)), strict=True))
     figure.remarks["settled"] = warm_up.settled

@@ -14,7 +14,8 @@ class Plan:
     """`scale` 1.0 is the published size; `directory` holds the nodes' files.
 
     `seconds`, `variants` and `shapes` apply to the scenario `ceiling`. Without a choice, it runs all. `warm_up_s`
-    applies to `ceiling`, `queues` and `link`. `benchmarks.defaults` reads the same fields, except `variants`.
+    applies to `ceiling`, `queues` and `link`. `benchmarks.defaults` and `benchmarks.everyday` read the same fields,
+    except `variants`.
     """
 
     runs: int

@@ -1,0 +1,1 @@
+"""raftkafka beside Apache Kafka at what applications do all day: wait for records, commit, transact and monitor."""
