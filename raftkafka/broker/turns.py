@@ -27,9 +27,11 @@ from raftkafka.model.slices import PAUSE
 TURN_S: Final = 0.004
 """The time that all slices of one loop iteration may take together."""
 FIRST_SLICE_S: Final = 0.0002
-"""The least time for new work, enough for a small request. A burst of large ones thus delays a small one little."""
+"""The time for new work while long work waits. A burst of large requests thus delays a small one little."""
 SHARES_S: Final = (*[FIRST_SLICE_S * 4**level for level in range(7)], 1.0)
 """The time that work gets at each level. In the last level it goes to the back of the queue instead of sinking."""
+WHOLE_SLICE_S: Final = SHARES_S[1]
+"""The least time for new work while no long work waits: enough for a small request, even with cold caches."""
 _RENEW_BELOW_S: Final = TURN_S * 0.75
 GAP_TURNS: Final = 2
 """After a turn with paused work, so many short turns serve only new work. A write passes several callbacks on its way to
@@ -89,6 +91,7 @@ class Turns:
     def __init__(self, *, now: Callable[[], float] = time.perf_counter, lone_slice_s: float = TURN_S / 8) -> None:
         self._now = now
         self._lone_slice_s = lone_slice_s
+        self._whole_slice_s = min(WHOLE_SLICE_S, lone_slice_s)
         self.new: deque[Job] = deque()
         """The jobs that have not begun. It is read-only."""
         self._levels: list[deque[Job]] = [self.new, *[deque() for _ in SHARES_S[1:]]]
@@ -102,7 +105,7 @@ class Turns:
         # The current switch to a worker
         self._caller = self._worker = getcurrent()
         self._running: Job | None = None
-        self._slice_s = self._until = self._begins_until = 0.0
+        self._slice_s = self._grace_s = self._until = self._begins_until = 0.0
         self._raised: BaseException | None = None
 
     @cached_property
@@ -159,8 +162,8 @@ class Turns:
         return True
 
     def is_due(self) -> bool:
-        """Whether the running job has used up its first slice. Work that can simply end asks this instead of pausing."""
-        return self._now() >= self._until or self._running.worker is not None  # type: ignore[union-attr]
+        """Whether the running job has had its part of the turn. Work that can simply end asks this instead of pausing."""
+        return self._now() + self._grace_s >= self._until or self._running.worker is not None  # type: ignore[union-attr]
 
     def _pause_if_due(self) -> None:
         if self._now() < self._until:
@@ -208,8 +211,11 @@ class Turns:
             slice_s = self._lone_slice_s
         elif slice_s < FIRST_SLICE_S:
             slice_s = FIRST_SLICE_S
-        self._slice_s = slice_s
-        self._switch(self._idle.pop() if self._idle else _idle_worker(), slice_s, within_s)
+        # Level 1 does not count as long work. Otherwise small requests would keep making each other pause.
+        is_calm = self._paused == len(self._levels[1])
+        self._slice_s = self._whole_slice_s if is_calm and slice_s < self._whole_slice_s else slice_s
+        self._grace_s = self._slice_s - slice_s
+        self._switch(self._idle.pop() if self._idle else _idle_worker(), self._slice_s, within_s)
 
     def _resume(self, level: deque[Job]) -> None:
         job = self._running = level.popleft()
@@ -277,7 +283,9 @@ class Turns:
         if job.level and job.share_s > 0:
             self._levels[job.level].appendleft(job)
         else:
-            job.level = min(job.level + 1, len(SHARES_S) - 1)
+            # New work that has used a whole slice is long: it has had the share of level 1.
+            is_long = not job.level and self._slice_s >= self._whole_slice_s
+            job.level = 2 if is_long else min(job.level + 1, len(SHARES_S) - 1)
             job.share_s = SHARES_S[job.level]
             self._levels[job.level].append(job)
 

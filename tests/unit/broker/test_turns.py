@@ -10,7 +10,7 @@ from functools import partial
 
 import pytest
 
-from raftkafka.broker.turns import OF_LOOPS, TURN_S, Turns, in_slices, turns
+from raftkafka.broker.turns import FIRST_SLICE_S, OF_LOOPS, TURN_S, WHOLE_SLICE_S, Turns, in_slices, turns
 from raftkafka.model.slices import pause, sliced
 
 ITEM_S = TURN_S / 40
@@ -80,6 +80,26 @@ async def test_a_small_request_overtakes_a_burst(clock):
     assert await answered - asked <= TURN_S
     while any(job.function for job in burst):
         await asyncio.sleep(0)
+
+
+async def test_small_requests_that_arrive_together_do_not_pause(clock):
+    OF_LOOPS[asyncio.get_running_loop()] = Turns(now=lambda: clock.now, lone_slice_s=TURN_S / 2)
+    jobs = [turns().job() for _ in range(30)]
+    for job in jobs:
+        turns().wake(job, partial(clock.work, 6))
+    while any(job.function for job in jobs):
+        await asyncio.sleep(0)
+        assert not any(job.worker for job in jobs)
+
+
+async def test_only_the_first_of_a_burst_of_large_requests_gets_a_whole_slice(clock):
+    OF_LOOPS[asyncio.get_running_loop()] = Turns(now=lambda: clock.now, lone_slice_s=TURN_S / 2)
+    jobs, began = [turns().job() for _ in range(10)], []
+    for job in jobs:
+        turns().wake(job, lambda: began.append(clock.now) or clock.work(100))
+    while any(job.function for job in jobs):
+        await asyncio.sleep(0)
+    assert began[-1] <= WHOLE_SLICE_S + 8 * FIRST_SLICE_S + 9 * ITEM_S
 
 
 async def test_medium_work_overtakes_work_that_has_had_more_time(clock):
