@@ -38,6 +38,8 @@ CANDIDATE_S: Final = 3.0
 """The time in which a connection above the limits must prove that it comes from a node."""
 HALF_CLOSED_S: Final = 5.0
 """How long a half-closed connection waits for responses other than those to writes. The client has probably left."""
+POLLED_MAX_S: Final = 0.01
+"""The loop does not poll after a request that took longer, such as a fetch that waited: it would save under 1% of that."""
 _AWAITED: Final = WRITES | {Produce.api_key}
 
 
@@ -235,7 +237,8 @@ class ServerConnection(asyncio.BufferedProtocol):
             self.report_held()
         if self._is_changing and not self._job.is_woken:
             self._change(bool(has_requests_left))
-        if self._busy_poll is not None and not self._turns.new and not responses.slots:
+        is_idle = not self._turns.new and not responses.slots
+        if is_idle and self._busy_poll is not None and self._loop.time() - exchange.active_at < POLLED_MAX_S:
             self._busy_poll.rest()
 
     def on_bug(self) -> None:

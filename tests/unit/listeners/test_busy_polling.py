@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import math
+
+import pytest
 
 from raftkafka.client.connection.connection import Connection
 from raftkafka.model.api.cluster import ApiVersions, Metadata, MetadataResponse
@@ -10,6 +13,12 @@ from raftkafka.model.ids import NodeId
 from raftkafka.wire.busy_poll import BusyPoll
 
 ANSWER = MetadataResponse(brokers=(), cluster_id="c", controller_id=NodeId(1), topics=())
+POLLED_MAX_S = "raftkafka.listeners.clients.connection.POLLED_MAX_S"
+
+
+@pytest.fixture(autouse=True)
+def every_request_is_quick(monkeypatch):
+    monkeypatch.setattr(POLLED_MAX_S, math.inf)
 
 
 class Heard:
@@ -58,6 +67,15 @@ async def test_a_server_that_owes_an_answer_does_not_rest(serve):
     waiting[0].set_result(ANSWER)
     await answer
     assert heard.words == ["woke", "rest"]
+    await connection.close()
+
+
+async def test_a_server_does_not_poll_after_a_request_that_took_long(serve, monkeypatch):
+    monkeypatch.setattr(POLLED_MAX_S, 0.0)
+    heard = Heard()
+    connection = await connect(await serve(lambda context, request: ANSWER, busy_poll=heard))
+    await connection.request(Metadata(topics=()))
+    assert "rest" not in heard.words
     await connection.close()
 
 
