@@ -145,6 +145,10 @@ class Readiness:
             places = [TopicIdPartition(each.topic_id, each.partition) for each in sliced_rows(request.partitions)]
         elif kind in self._coordinated:
             places = self._coordinated[kind](request)
+            if not names_unknown and all(places) and self._leads_all(tuple(places)):
+                return None
+        elif not names_unknown:
+            return None
         own = [each for each in sliced_rows(places) if each is not None and self._is_to_lead(each)]
         if passed < _CAUGHT_UP and self._catch_up.may_help:
             reads_follower = kind is Fetch and request.rack_id and self._are_replicas(places)

@@ -7,13 +7,13 @@ Where the shapes agree, a layout over our value classes is enough; elsewhere `as
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from functools import cache
 from itertools import islice
 from typing import Any, Final, Protocol
 
 from raftkafka.model.api import Request
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.model.rights import CLUSTER_NAME, AclResourceType
 from raftkafka.model.slices import sliced
@@ -58,7 +58,7 @@ def _refuse(asked: Any, error: ApiError) -> Any:
     return {"error_code": error.code, "error_message": error.message}
 
 
-@frozen
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)  # each request finds its codecs by the hash
 class Api:
     """One API in versions `low` to `high`; `flexible` is the first flexible version.
 

@@ -10,6 +10,7 @@ from raftkafka.broker.handlers.groups import GroupsHandler
 from raftkafka.broker.membership.catch_up import APPLY_MAX_S, CatchUp
 from raftkafka.broker.requests.readiness import LOGS_WAIT_S, METADATA_WAIT_S, START_WAIT_S, Readiness
 from raftkafka.model.api.cluster import ApiVersions, DescribeQuorum, DescribeQuorumResponse, Metadata
+from raftkafka.model.api.committed_offsets import OffsetFetch, OffsetFetchGroup
 from raftkafka.model.api.configs import AlterConfigs
 from raftkafka.model.api.groups import ListGroups
 from raftkafka.model.api.produce import Produce, ProducePartition
@@ -128,6 +129,18 @@ async def test_a_write_to_a_led_partition_never_waits(world, readiness):
     world.committed = world.consensus.index + 1
     assert await waited_s(readiness, write(ORDERS)) == 0
     assert not world.peers.asked
+
+
+async def test_a_request_to_a_coordinator_waits_only_until_its_log_is_open(world, readiness, slow_disk):
+    request = OffsetFetch(groups=(OffsetFetchGroup(group_id="g"),))
+    world.create(OFFSETS_TOPIC, 1)
+    later(2, slow_disk.set)
+    assert await waited_s(readiness, request) == 2
+    world.committed = world.consensus.index + 1
+    assert await waited_s(readiness, request) == 0
+    wait = readiness.hold(CLIENT, request, True, True, 0)
+    assert wait is not None, "it names a topic that this node may not know yet"
+    wait.close()
 
 
 async def test_a_topic_that_does_not_exist_costs_one_shared_question(world, readiness):
