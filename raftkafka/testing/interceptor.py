@@ -95,7 +95,7 @@ class NodeInterceptor:
             answer: Pending[Any] = Pending(on_cancel=outcome.cancel)
             outcome.listen(partial(self._relay, context, request, answer))
             return answer
-        if outcome is not None and self._injection.may_change_response(context, request):
+        if outcome is not None and self._may_wait(context, request):
             return Pending.of(self._watch(asyncio.create_task(self._finish(context, request, outcome))))
         self._note(context, request, outcome)
         return outcome
@@ -104,12 +104,15 @@ class NodeInterceptor:
         """A response meets the faults that were added while it was pending. Without any, it is passed on in this call."""
         if done.cancelled():
             answer.cancel()
-        elif isinstance(request, _REVEALS_TOPICS) or self._injection.may_change_response(context, request):
+        elif self._may_wait(context, request):
             finishing = self._watch(asyncio.create_task(self._finish(context, request, done)))
             finishing.add_done_callback(answer.follow)
         else:
             done.exception()  # asyncio would report it if the connection closed before it took the result
             answer.map(partial(self._passed, context, request)).set_result(done)
+
+    def _may_wait(self, context: RequestContext, request: Request) -> bool:
+        return isinstance(request, _REVEALS_TOPICS) or self._injection.may_change_response(context, request)
 
     def _passed(self, context: RequestContext, request: Request, done: Pending[Response]) -> Response:
         response = self._result(context, request, done)

@@ -7,8 +7,9 @@ however long the handler waits.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
+from operator import attrgetter
 from typing import Any, Final
 
 from raftkafka.broker.authorization.authorizer import Authorizer
@@ -22,6 +23,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import TopicId
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 from raftkafka.model.settings.values import Settings
+from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import absent_name
 
 ERRORS: Final[dict[int, ErrorCode]] = {
@@ -31,6 +33,8 @@ ERRORS: Final[dict[int, ErrorCode]] = {
     AclResourceType.TRANSACTIONAL_ID: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 }
 _NONE: Final = ErrorCode.NONE
+_TOPIC: Final = AclResourceType.TOPIC
+_TOPIC_ID_OF: Final = attrgetter("topic_id")
 
 
 @frozen
@@ -62,6 +66,14 @@ class Access:
         """An unknown id is refused, because its topic may appear before the handler acts."""
         name = self.topic_name(topic_id)
         return ErrorCode.UNKNOWN_TOPIC_ID if name is None else self.why_not(operation, AclResourceType.TOPIC, name)
+
+    def may_all(self, operation: int, rows: Iterable[Any]) -> bool:
+        """As `may`, for the topic of each row. It asks once for each topic. May pause."""
+        for topic_id in sliced_rows([*dict.fromkeys(map(_TOPIC_ID_OF, rows))]):
+            name = self.topic_name(topic_id)
+            if name is None or not self.authorizer.allows(self.context, operation, _TOPIC, name):
+                return False
+        return True
 
     def demand(self, operation: int, resource_type: int = AclResourceType.CLUSTER, name: str = CLUSTER_NAME) -> None:
         """Raises ApiError if the operation is not allowed."""
@@ -126,9 +138,14 @@ def on_each(
 
 def topic_rows(operation: AclOperation, refusal: Callable[..., Any]) -> Rule:
     """Rows that name a partition by the id of its topic."""
-    return on_each(
+    by_row = on_each(
         "partitions",
         "partitions",
         lambda access, row: access.why_not_topic(operation, row.topic_id),
         lambda row, code: refusal(topic_id=row.topic_id, partition=row.partition, error_code=code),
     )
+
+    def check(access: Access, request: Any, proceed: Proceed) -> Outcome:
+        return proceed(request) if access.may_all(operation, request.partitions) else by_row(access, request, proceed)
+
+    return check

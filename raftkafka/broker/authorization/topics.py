@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
-from operator import attrgetter
 from typing import Final
 
 from raftkafka.broker.authorization.authorizer import Authorizer
@@ -32,7 +31,6 @@ _CLUSTER: Final = AclResourceType.CLUSTER
 _TRANSACTIONAL_ID: Final = AclResourceType.TRANSACTIONAL_ID
 _NONE: Final = ErrorCode.NONE
 _REFUSED: Final = ERRORS[_TOPIC]
-_TOPIC_ID_OF: Final = attrgetter("topic_id")
 
 _produce_rows: Final = topic_rows(_WRITE, ProducePartitionResponse)
 
@@ -47,11 +45,7 @@ def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome
                 return _refused_transaction(access, request)
         if name is not None:
             request = replace(request, transactional_id=None, adds_partitions=False)
-    for topic_id in sliced_rows([*dict.fromkeys(map(_TOPIC_ID_OF, rows))]):
-        topic = access.image.topics.get(topic_id)
-        if topic is None or not access.authorizer.allows(access.context, _WRITE, _TOPIC, topic.name):
-            return _produce_partly(access, request, proceed)
-    return proceed(request)
+    return proceed(request) if access.may_all(_WRITE, rows) else _produce_partly(access, request, proceed)
 
 
 def _produce_partly(access: Access, request: Produce, proceed: Proceed) -> Outcome:

@@ -58,16 +58,25 @@ class MetadataHandler:
         self._descriptions = TopicDescriptions(lambda: store.image)
         store.subscribe(self._on_change)
 
-    async def metadata(self, context: RequestContext, request: api.Metadata) -> api.MetadataResponse:
+    def metadata(
+        self, context: RequestContext, request: api.Metadata
+    ) -> api.MetadataResponse | Awaitable[api.MetadataResponse]:
+        """May pause."""
         self._check_joined()
+        may_create = request.allow_auto_topic_creation and self._auto_create_topics
+        if may_create and request.topics and (missing := _missing(self._store.image, request.topics)):
+            return self._after_creating(context, request, missing)
+        return self._response(context, request, {})
+
+    async def _after_creating(
+        self, context: RequestContext, request: api.Metadata, missing: list[str]
+    ) -> api.MetadataResponse:
         refused: dict[str, ErrorCode] = {}
-        if request.topics is not None and request.allow_auto_topic_creation and self._auto_create_topics:
-            missing = await in_slices(_missing, self._store.image, request.topics)
-            if ordinary := [name for name in missing if name not in INTERNAL_TOPICS]:
-                refused = await self._create(context, ordinary)
-            for name in missing:
-                if name in self._create_internal and self._may_exist(name):
-                    await self._create_internal[name]()
+        if ordinary := [name for name in missing if name not in INTERNAL_TOPICS]:
+            refused = await self._create(context, ordinary)
+        for name in missing:
+            if name in self._create_internal and self._may_exist(name):
+                await self._create_internal[name]()
         return await in_slices(self._response, context, request, refused)
 
     def _response(

@@ -18,6 +18,7 @@ from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api import offsets as api
 from raftkafka.model.api.fetch import READ_COMMITTED
+from raftkafka.model.constructors import constructor_of
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import (
@@ -31,7 +32,8 @@ from raftkafka.model.ids import (
     TopicId,
     TopicIdPartition,
 )
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import pause, sliced, sliced_sparsely
+from raftkafka.replica import append_rules
 from raftkafka.storage.log import LogChangedError
 from raftkafka.storage.read.lookup import Finished, Found, HeavySearchError, only_light
 
@@ -41,6 +43,7 @@ DOWNLOAD_S: Final = 0.25
 """The wait for leader epochs that only the store has. librdkafka repeats a refused request at once."""
 _TIMED_OUT: Final = ErrorCode.REQUEST_TIMED_OUT
 _PLACES: Final = frozenset({api.EARLIEST, api.EARLIEST_LOCAL, api.LATEST_TIERED, api.EARLIEST_NOT_TIERED})
+_row: Final = constructor_of(api.ListOffsetsPartitionResponse)
 
 
 class _RemoteSearchError(Exception):
@@ -61,11 +64,11 @@ class OffsetsHandler:
         self, context: RequestContext, request: api.ListOffsets
     ) -> api.ListOffsetsResponse | Awaitable[api.ListOffsetsResponse]:
         replica = request.replica_id != NO_NODE and request.replica_id == context.node_id
-        find = partial(self._list_one, replica=replica, committed=request.isolation_level == READ_COMMITTED)
+        find = partial(self._list_one, replica, request.isolation_level == READ_COMMITTED)
         rows: list[api.ListOffsetsPartitionResponse] = []
         try:
             with only_light({}):
-                for wanted in sliced(request.partitions):
+                for wanted in sliced_sparsely(request.partitions):
                     rows.append(find(wanted))  # noqa: PERF401 - the rows before an exception are needed
         except (HeavySearchError, _RemoteSearchError):
             return self._list_rest(request, find, rows)
@@ -111,49 +114,21 @@ class OffsetsHandler:
         return api.ListOffsetsResponse(partitions=tuple(rows))
 
     def _list_one(
-        self, wanted: api.ListOffsetsPartition, *, replica: bool, committed: bool
+        self, replica: bool, committed: bool, wanted: api.ListOffsetsPartition
     ) -> api.ListOffsetsPartitionResponse:
-        partition: Partition | None = None
-        try:
-            while True:
-                partition = self._leading(wanted.topic_id, wanted.partition, wanted.current_leader_epoch)
-                try:
-                    return self._find(partition, wanted, replica=replica, committed=committed)
-                except LogChangedError:
-                    continue
-        except ApiError as error:
-            code = error.code
-        except (CorruptionError, StorageError) as error:
-            if partition is not None:
+        if wanted.timestamp >= 0 or wanted.timestamp == api.MAX_TIMESTAMP:
+            pause()  # only a search reads the disk, so the other rows share their yield points
+        while (partition := self._replicas.find((wanted.topic_id, wanted.partition))) is not None:
+            try:
+                return _find(partition, wanted, replica, committed)
+            except LogChangedError:
+                continue
+            except ApiError as error:
+                return _refusal(wanted, error.code)
+            except (CorruptionError, StorageError) as error:
                 partition.take_offline(error)
-            code = ErrorCode.KAFKA_STORAGE_ERROR
-        return _refusal(wanted, code)
-
-    def _find(
-        self, partition: Partition, wanted: api.ListOffsetsPartition, *, replica: bool, committed: bool
-    ) -> api.ListOffsetsPartitionResponse:
-        log = partition.log
-        assert partition.leader is not None
-        if wanted.timestamp in _PLACES:
-            return _found(wanted, (NO_TIMESTAMP, *_place(partition, wanted.timestamp)))
-        if not replica and not partition.leader.hw_serves_consumers():
-            raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
-        readable = partition.last_stable_offset if committed else partition.high_watermark
-        end = log.log_end_offset if replica else readable
-        if wanted.timestamp == api.LATEST:
-            return _found(wanted, (NO_TIMESTAMP, end, partition.leader_epoch))
-        if wanted.timestamp == api.MAX_TIMESTAMP:
-            found = log.reads.max_timestamp_offset(end)
-        elif wanted.timestamp >= 0:
-            found = log.reads.offset_for_timestamp(wanted.timestamp, end=end)
-        else:
-            raise ApiError(ErrorCode.INVALID_REQUEST, f"timestamp {wanted.timestamp} has no meaning")
-        partition.check_leader(wanted.current_leader_epoch)  # the search may have paused
-        if found is not None and found[1] < log.log_start_offset:
-            raise LogChangedError
-        if partition.is_remote(partition.head.start) and partition.head.max_timestamp >= wanted.timestamp:
-            raise _RemoteSearchError(partition, found, end)
-        return _found(wanted, found)
+                return _refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR)
+        return _refusal(wanted, self._why_absent(wanted.topic_id, wanted.partition))
 
     def offset_for_leader_epoch(
         self, context: RequestContext, request: api.OffsetForLeaderEpoch
@@ -200,13 +175,51 @@ class OffsetsHandler:
         )
 
     def _leading(self, topic_id: TopicId, index: PartitionIndex, epoch: LeaderEpoch) -> Partition:
-        key = TopicIdPartition(topic_id, index)
-        partition = self._replicas.get(key)
+        partition = self._replicas.find((topic_id, index))
         if partition is None:
-            known = self._store.image.partition(key) is not None
-            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER if known else ErrorCode.UNKNOWN_TOPIC_ID)
+            raise ApiError(self._why_absent(topic_id, index))
         partition.check_leader(epoch)
         return partition
+
+    def _why_absent(self, topic_id: TopicId, index: PartitionIndex) -> ErrorCode:
+        is_known = self._store.image.partition(TopicIdPartition(topic_id, index)) is not None
+        return ErrorCode.NOT_LEADER_OR_FOLLOWER if is_known else ErrorCode.UNKNOWN_TOPIC_ID
+
+
+def _find(
+    partition: Partition, wanted: api.ListOffsetsPartition, replica: bool, committed: bool
+) -> api.ListOffsetsPartitionResponse:
+    state = partition.appender
+    append_rules.check_leader(state, wanted.current_leader_epoch)
+    if wanted.timestamp in _PLACES:
+        return _found(wanted, (NO_TIMESTAMP, *_place(partition, wanted.timestamp)))
+    assert state.leader is not None
+    if replica:
+        end = partition.log.log_end_offset
+    elif state.leader.hw_serves_consumers():
+        end = partition.last_stable_offset if committed else state.high_watermark
+    else:
+        raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
+    if wanted.timestamp != api.LATEST:
+        return _found(wanted, _search(partition, wanted, end))
+    return _row(topic_id=wanted.topic_id, partition=wanted.partition, offset=end, leader_epoch=state.leader_epoch)
+
+
+def _search(partition: Partition, wanted: api.ListOffsetsPartition, end: Offset) -> Found | None:
+    """Find a record below `end` by its time. May pause."""
+    log = partition.log
+    if wanted.timestamp == api.MAX_TIMESTAMP:
+        found = log.reads.max_timestamp_offset(end)
+    elif wanted.timestamp >= 0:
+        found = log.reads.offset_for_timestamp(wanted.timestamp, end=end)
+    else:
+        raise ApiError(ErrorCode.INVALID_REQUEST, f"timestamp {wanted.timestamp} has no meaning")
+    partition.check_leader(wanted.current_leader_epoch)  # the search may have paused
+    if found is not None and found[1] < log.log_start_offset:
+        raise LogChangedError
+    if partition.is_remote(partition.head.start) and partition.head.max_timestamp >= wanted.timestamp:
+        raise _RemoteSearchError(partition, found, end)
+    return found
 
 
 def _place(partition: Partition, which: int) -> tuple[Offset, LeaderEpoch]:
@@ -225,13 +238,13 @@ def _place(partition: Partition, which: int) -> tuple[Offset, LeaderEpoch]:
 
 def _found(wanted: api.ListOffsetsPartition, found: Found | None) -> api.ListOffsetsPartitionResponse:
     timestamp, offset, epoch = found or (NO_TIMESTAMP, NO_OFFSET, NO_EPOCH)
-    return api.ListOffsetsPartitionResponse(
+    return _row(
         topic_id=wanted.topic_id, partition=wanted.partition, timestamp=timestamp, offset=offset, leader_epoch=epoch
     )
 
 
 def _refusal(wanted: api.ListOffsetsPartition, code: ErrorCode) -> api.ListOffsetsPartitionResponse:
-    return api.ListOffsetsPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
+    return _row(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
 
 
 async def _search_remote(

@@ -6,9 +6,9 @@ from typing import Any, Final
 
 from raftkafka.model.api import offsets as api
 from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartition, DeleteRecordsPartitionResponse
+from raftkafka.model.constructors import constructor_of
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_TOPIC_ID, PartitionIndex, TimestampMs
-from raftkafka.model.slices import sliced_rows
+from raftkafka.model.slices import sliced_rows, sliced_sparsely
 from raftkafka.wire.kafka.api import UNKNOWN_TOPIC_ID_AS_NAME, Api, TopicNames, regroup, resolve
 from raftkafka.wire.kafka.layout import ERROR, INT8, INT32, INT64, NEVER, STRING, THROTTLE, Field, Structure, rows
 
@@ -23,59 +23,41 @@ _SPECIAL: Final[dict[int, int]] = {
 """Special timestamps, and the version that introduced each."""
 
 _E: Final = ErrorCode
+_row: Final = constructor_of(api.ListOffsetsPartition)
 
 
-def _topics(*fields: Field, of: Any = dict) -> Field:
+def _topics(*fields: Field, of: Any = tuple) -> Field:
     partitions = rows("partitions", of, *fields)
     return rows("topics", dict, Field("name", STRING), partitions)
 
 
 def _list(asked: dict[str, Any], names: TopicNames, version: int) -> api.ListOffsets:
+    """Adds to `asked` the positions of the rows whose timestamp has no meaning in this version."""
     resolve(asked["topics"], names)
-    return api.ListOffsets(
-        isolation_level=asked["isolation_level"],
-        partitions=tuple(
-            [
-                api.ListOffsetsPartition(
-                    topic_id=topic["topic_id"],
-                    partition=each["partition"],
-                    current_leader_epoch=each["current_leader_epoch"],
-                    timestamp=_looked_up(each["timestamp"], version),
-                )
-                for topic in sliced_rows(asked["topics"])
-                for each in sliced_rows(topic["partitions"])
-            ]
-        ),
-    )
-
-
-def _has_meaning(timestamp: int, version: int) -> bool:
-    return timestamp >= 0 or version >= _SPECIAL.get(timestamp, NEVER)
-
-
-def _looked_up(timestamp: TimestampMs, version: int) -> TimestampMs:
-    """A timestamp without a meaning looks up the log start instead, so that it passes the usual checks."""
-    return timestamp if _has_meaning(timestamp, version) else api.EARLIEST
+    wanted: list[api.ListOffsetsPartition] = []
+    meaningless = asked["meaningless"] = []
+    for topic in sliced_rows(asked["topics"]):
+        topic_id = topic["topic_id"]
+        for partition, epoch, timestamp in sliced_sparsely(topic["partitions"]):
+            looked_up = timestamp
+            if timestamp < 0 and version < _SPECIAL.get(timestamp, NEVER):
+                # It looks up the log start instead, so that it passes the usual checks.
+                meaningless.append(len(wanted))
+                looked_up = api.EARLIEST
+            wanted.append(_row(topic_id=topic_id, partition=partition, current_leader_epoch=epoch, timestamp=looked_up))
+    return api.ListOffsets(isolation_level=asked["isolation_level"], partitions=tuple(wanted))
 
 
 def _listed(
     asked: dict[str, Any], response: api.ListOffsetsResponse, names: TopicNames, version: int
 ) -> dict[str, Any]:
-    def without_offset(partition: int, code: ErrorCode) -> api.ListOffsetsPartitionResponse:
-        return api.ListOffsetsPartitionResponse(
-            topic_id=NO_TOPIC_ID, partition=PartitionIndex(partition), error_code=code
-        )
-
-    def told(timestamp: int, found: api.ListOffsetsPartitionResponse) -> api.ListOffsetsPartitionResponse:
-        if not _has_meaning(timestamp, version) and found.error_code is not _E.TOPIC_AUTHORIZATION_FAILED:
-            return without_offset(found.partition, _E.UNSUPPORTED_VERSION)
-        return found
-
-    topics = regroup(asked["topics"], response.partitions)
-    for wanted, topic in zip(sliced_rows(asked["topics"]), topics, strict=True):
-        pairs = zip(sliced_rows(wanted["partitions"]), topic["partitions"], strict=True)
-        topic["partitions"] = tuple([told(each["timestamp"], found) for each, found in pairs])
-    return {"throttle_time_ms": response.throttle_time_ms, "topics": topics}
+    told = list(response.partitions)
+    for at in sliced_sparsely(asked["meaningless"]):
+        if (found := told[at]).error_code is not _E.TOPIC_AUTHORIZATION_FAILED:
+            told[at] = api.ListOffsetsPartitionResponse(
+                topic_id=found.topic_id, partition=found.partition, error_code=_E.UNSUPPORTED_VERSION
+            )
+    return {"throttle_time_ms": response.throttle_time_ms, "topics": regroup(asked["topics"], told)}
 
 
 LIST_OFFSETS: Final = Api(
@@ -121,13 +103,10 @@ def _epochs(asked: dict[str, Any], names: TopicNames, version: int) -> api.Offse
         partitions=tuple(
             [
                 api.OffsetForLeaderEpochPartition(
-                    topic_id=topic["topic_id"],
-                    partition=each["partition"],
-                    current_leader_epoch=each["current_leader_epoch"],
-                    leader_epoch=each["leader_epoch"],
+                    topic_id=topic["topic_id"], partition=partition, current_leader_epoch=current, leader_epoch=epoch
                 )
                 for topic in sliced_rows(asked["topics"])
-                for each in sliced_rows(topic["partitions"])
+                for partition, current, epoch in sliced_sparsely(topic["partitions"])
             ]
         )
     )
@@ -165,9 +144,9 @@ def _delete(asked: dict[str, Any], names: TopicNames, version: int) -> DeleteRec
         timeout_ms=asked["timeout_ms"],
         partitions=tuple(
             [
-                DeleteRecordsPartition(topic_id=topic["topic_id"], partition=each["partition"], offset=each["offset"])
+                DeleteRecordsPartition(topic_id=topic["topic_id"], partition=partition, offset=offset)
                 for topic in sliced_rows(asked["topics"])
-                for each in sliced_rows(topic["partitions"])
+                for partition, offset in sliced_sparsely(topic["partitions"])
             ]
         ),
     )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from inspect import isawaitable
 
 import pytest
 
@@ -47,15 +48,15 @@ def handler(world, *, auto_create: bool = True) -> MetadataHandler:
 
 
 async def ask(world, *names: str, create: bool = True, auto_create: bool = True):
-    return await handler(world, auto_create=auto_create).metadata(
-        CLIENT, Metadata(topics=names, allow_auto_topic_creation=create)
-    )
+    request = Metadata(topics=names, allow_auto_topic_creation=create)
+    response = handler(world, auto_create=auto_create).metadata(CLIENT, request)
+    return await response if isawaitable(response) else response
 
 
 async def test_all_topics_no_topics_and_some(office):
     office.create("b", 1, 2)
     office.create("a", 2)
-    every = await handler(office).metadata(CLIENT, Metadata())
+    every = handler(office).metadata(CLIENT, Metadata())
     assert [topic.name for topic in every.topics] == ["a", "b"]
     assert (every.cluster_id, every.controller_id) == ("cluster", 1)
     assert [(each.node_id, each.port) for each in every.brokers] == [(1, 9_001), (2, 9_002)]
@@ -178,10 +179,7 @@ async def test_what_a_node_forwards_is_not_forwarded_again(world):
 
 
 async def test_a_node_that_has_not_joined_is_no_empty_cluster(world):
-    for request in (
-        handler(world).metadata(CLIENT, Metadata()),
-        handler(world).describe_cluster(CLIENT, DescribeCluster()),
-    ):
+    for method, request in (handler(world).metadata, Metadata()), (handler(world).describe_cluster, DescribeCluster()):
         with pytest.raises(ApiError) as refused:
-            await request
+            await method(CLIENT, request)
         assert refused.value.code is ErrorCode.BROKER_NOT_AVAILABLE

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 from types import SimpleNamespace
 
 import pytest
@@ -21,6 +22,7 @@ from raftkafka.model.api.offsets import (
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicId, TopicIdPartition
+from raftkafka.model.slices import PAUSE
 from raftkafka.model.tiers import Head
 from raftkafka.record.build import encode_records, encode_values
 from raftkafka.record.header import GZIP
@@ -164,3 +166,11 @@ async def test_batches_that_decompress_to_megabytes_are_searched_in_a_thread(wor
     found = [(each.offset, each.timestamp) for each in answer.partitions]
     assert found == [(4, -1), (1, 2_000), (0, -1), (2, 3_000), (3, 4_000), (-1, -1)]
     assert len(handed_over) == 3
+
+
+@pytest.mark.parametrize("timestamp", [1_000, MAX_TIMESTAMP])
+async def test_each_search_has_a_yield_point_before_its_checks(world, shared, timestamp):
+    context = contextvars.copy_context()
+    context.run(PAUSE.set, lambda: world.replicas.remove(shared.topic_partition))
+    assert context.run(listed, world, shared, timestamp).error_code is ErrorCode.NOT_LEADER_OR_FOLLOWER
+    world.replicas.add(shared)
