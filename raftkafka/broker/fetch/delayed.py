@@ -40,6 +40,7 @@ class DelayedFetch:
         "_paused",
         "_reading",
         "_timer",
+        "_waited_s",
         "_waits_for_memory",
         "_woken",
         "pending",
@@ -54,6 +55,7 @@ class DelayedFetch:
         self._on_answer = on_answer
         self._is_final = fetch.max_wait_s <= 0
         self._may_read = True
+        self._waited_s = 0.0
         self._is_queued = self._is_running = self._waits_for_memory = False
         self._timer: asyncio.TimerHandle | None = None
         self._paused: asyncio.TimerHandle | None = None
@@ -74,8 +76,12 @@ class DelayedFetch:
 
     def _start_waiting(self) -> None:
         self._fetch.session.delayed = self
-        wait_s = min(self._fetch.max_wait_s, WAIT_MAX_S)
-        self._timer = asyncio.get_running_loop().call_later(wait_s, self._time_is_up, wait_s)
+        self._set_timer(min(self._fetch.max_wait_s, WAIT_MAX_S))
+
+    def _set_timer(self, total_s: float) -> None:
+        """Call `_time_is_up` when the timers of this fetch have run for `total_s` in all."""
+        self._timer = asyncio.get_running_loop().call_later(total_s - self._waited_s, self._time_is_up)
+        self._waited_s = total_s
 
     def read_deferred(self) -> Pending[FetchResponse]:
         """The attempt has found records that threads must read."""
@@ -130,6 +136,8 @@ class DelayedFetch:
         fetch.discard()
         if fetch.lacks_memory:
             self._waits_for_memory = True
+            if self._timer is None:
+                self._set_timer(max(MEMORY_WAIT_MAX_S, self._waited_s + 1))
             fetch.reservation.wait(self._on_grant)
         elif read_bytes > REREAD_FREE_BYTES:
             self._paused = asyncio.get_running_loop().call_later(read_bytes / REREAD_BYTES_PER_S, self._resume)
@@ -145,17 +153,13 @@ class DelayedFetch:
         if self._fetch.session.has_news:
             self.wake()
 
-    def _time_is_up(self, waited_s: float) -> None:
-        self._is_final = True
-        if waited_s < MEMORY_WAIT_MAX_S:
-            left_s = MEMORY_WAIT_MAX_S - waited_s
-            self._timer = asyncio.get_running_loop().call_later(left_s, self._time_is_up, MEMORY_WAIT_MAX_S)
+    def _time_is_up(self) -> None:
+        self._is_final, self._timer = True, None
+        if self._waits_for_memory and self._waited_s < MEMORY_WAIT_MAX_S:
+            self._set_timer(MEMORY_WAIT_MAX_S)
         elif self._waits_for_memory:
             self._fetch.reservation.give_up()
             self._waits_for_memory = self._may_read = False
-        else:
-            # The last attempt may still find no memory.
-            self._timer = asyncio.get_running_loop().call_later(1, self._time_is_up, waited_s)
         self.wake()
 
     def _after_reading(self, done: asyncio.Future[FetchResponse]) -> None:

@@ -46,11 +46,14 @@ class FetchMemory:
 
     def reservation(self, context: RequestContext) -> Reservation:
         """An empty reservation for the connection's next fetch."""
+        return Reservation(self.account(context))
+
+    def account(self, context: RequestContext) -> Account:
         account = context.fetch_account
         if type(account) is not Account:
             share = self._followers if context.is_node else self._consumers
             account = context.fetch_account = Account(share, context.cut)
-        return Reservation(account)
+        return account
 
     def statistics(self) -> tuple[FetchMemoryStatistics, ...]:
         return self._consumers.statistics(), self._followers.statistics()

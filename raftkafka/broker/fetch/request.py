@@ -65,7 +65,7 @@ class FetchRequest(FetchAnswer):
         if session.is_behind:
             session.catch_up(self._checks.store.image)
         due = session.due
-        is_temporary = self.is_whole and not session.is_kept
+        is_temporary = session.is_temporary
         may_stop = len(due) > ROWS_MAX and not self.is_whole
         count = 0
         for row in sliced_sparsely(list(due)):

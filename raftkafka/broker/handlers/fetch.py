@@ -14,6 +14,7 @@ from typing import Final
 
 from raftkafka.broker.fetch.checks import FetchChecks, start_for
 from raftkafka.broker.fetch.delayed import DelayedFetch
+from raftkafka.broker.fetch.implicit_sessions import ImplicitSessions
 from raftkafka.broker.fetch.lane import Lane
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.fetch.replica_selector import RackAwareReplicaSelector
@@ -68,6 +69,7 @@ class FetchHandler:
         # Followers do not queue behind consumers, nor consumers that keep up behind those that read a backlog.
         self._followers = Gathering(in_reserved_slices, backlog)
         self._woken, self._granted = Lane(in_slices), Lane(in_slices)
+        self.implicit_sessions = ImplicitSessions(self._woken)
         self._backlog = backlog
         self._nodes = NodesOnly()
         self._release: asyncio.TimerHandle | None = None
@@ -80,7 +82,7 @@ class FetchHandler:
                 return FetchResponse(error_code=refused, partitions=())
         now = self._now()
         try:
-            session = self._sessions.open(
+            session = self._implicit_session(context, request, now) or self._sessions.open(
                 request,
                 now,
                 topics=_topics_in(context.kafka_version),
@@ -103,6 +105,16 @@ class FetchHandler:
         except BaseException:
             fetch.abandon()
             raise
+
+    def _implicit_session(self, context: RequestContext, request: Fetch, now: float) -> FetchSession | None:
+        """The session of the connection, if it belongs to a Kafka consumer that asks for none. May pause."""
+        if request.session_epoch != FINAL_EPOCH or request.session_id != NO_SESSION:
+            return None
+        if context.kafka_version < 0 or request.replica_id != NO_NODE:
+            return None
+        if request.rack_id and self.checks.select_replica is not None:
+            return None  # the nearest replica changes without notice
+        return self.implicit_sessions.open(self.memory.account(context), context, request, now)
 
     def _note_progress(self, session: FetchSession, request: Fetch) -> bool:
         """Record how far a follower is. Return whether its response should wait for further appends."""
@@ -143,6 +155,8 @@ class FetchHandler:
         topics = bool(changes.topics_created or changes.topics_deleted)
         if topics or changes.acls:
             self._sessions.metadata_changed(topics=topics, rights=bool(changes.acls))
+        if changes.topics_deleted or changes.acls:
+            self.implicit_sessions.outdate()
         if changes.topics_deleted and len(self._sessions) and self._release is None:
             self._release = asyncio.get_running_loop().call_later(
                 RELEASE_AFTER_S, self._woken.add, self._release_deleted

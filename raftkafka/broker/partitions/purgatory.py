@@ -67,13 +67,13 @@ class Watcher(Protocol):
 
     def news(self, *, urgent: bool) -> None:
         """The partition has a change for the next response. If it is `urgent`, a delayed fetch may have to complete
-        now.
+        now. Otherwise the watcher may only take note, because the change may be incomplete.
         """
 
 
 class FetchWaiters:
     """The watchers of one partition. Followers watch the log end (a new high watermark can wait for their next
-    response); consumers watch only the high watermark.
+    response); consumers watch the high watermark, and are told of a new log start or head without urgency.
 
     An urgent notification unsubscribes the watcher, which subscribes again after reading. An abandoned watcher
     therefore costs one call, not one per append.
@@ -104,6 +104,11 @@ class FetchWaiters:
         if self.consumers:
             _notify(self.consumers)
         for watcher in self.followers:
+            watcher.news(urgent=False)
+
+    def details_changed(self) -> None:
+        """Something that consumers are told has changed, but no fetch needs to complete for it."""
+        for watcher in self.consumers:
             watcher.news(urgent=False)
 
     def role_changed(self) -> None:

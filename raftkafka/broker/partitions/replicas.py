@@ -13,6 +13,7 @@ from raftkafka.broker.partitions.fitness import should_step_back
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
+from raftkafka.model.listed_rows import ListedRows
 from raftkafka.model.slices import sliced_sparsely
 from raftkafka.replica.append_state import AppendState
 
@@ -69,9 +70,12 @@ class ReplicaTable:
         return self._partitions.get(key)
 
     def leads_all(self, rows: tuple[Any, ...]) -> bool:
-        """Whether this node leads the partition of each row of a request. May pause."""
+        """Whether this node leads the partition of each row of a request. May pause.
+
+        The repeated rows of a fetch do not count, because this node has just served them.
+        """
         find = self.find
-        for row in sliced_sparsely(rows):
+        for row in sliced_sparsely(rows.new if type(rows) is ListedRows else rows):
             partition = find((row.topic_id, row.partition))
             if partition is None or partition.appender.leader is None:
                 return False

@@ -162,6 +162,7 @@ class Roles:
             self._reset_backlog(replica, has_followers=len(leader.replicas) > 1)
             forget_foreign_producers(replica.log, self._promoted)
         _hide_while_restoring(replica)
+        replica.waiting_fetches.details_changed()
 
     def _leave_role(self, replica: Replica, *, keep_commits: bool) -> None:
         """The caller notifies the waiting fetches once the new role is set."""
@@ -183,9 +184,12 @@ class Roles:
 
 def set_head(replica: Replica, head: Head) -> None:
     """Adopt the head: the range of the partition's offsets that the object store has."""
+    has_moved = (head.start, head.end) != (replica.head.start, replica.head.end)
     replica.head = head
     replica.appender.tier_start = head.start
     replica.appender.tier_end = head.end
+    if has_moved:
+        replica.waiting_fetches.details_changed()
 
 
 def apply_min_insync_replicas(replica: Replica) -> None:

@@ -244,6 +244,8 @@ class SharePartition:
 
     def news(self, *, urgent: bool) -> None:
         """The high watermark, the log start or the role of the partition has changed."""
+        if not urgent:
+            return  # the partition may be in the middle of a change
         self.stored.is_open()
         self.offer()
 

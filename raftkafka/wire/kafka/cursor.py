@@ -5,7 +5,9 @@ Every method raises ProtocolError if the bytes are truncated or malformed.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import re
+from collections.abc import Callable
+from functools import cache
 from struct import Struct, error
 from typing import Final
 
@@ -20,6 +22,11 @@ _INT8: Final = Struct(">b").unpack_from
 _INT16: Final = Struct(">h").unpack_from
 _INT32: Final = Struct(">i").unpack_from
 _INT64: Final = Struct(">q").unpack_from
+
+
+@cache
+def _splitter(size: int) -> Callable[[bytes], list[bytes]]:
+    return re.compile(b".{%d}" % size, re.DOTALL).findall
 
 
 class Cursor:
@@ -70,20 +77,20 @@ class Cursor:
         self._at += shape.size
         return values
 
-    def structures(self, shape: Struct, count: int) -> Iterable[tuple[int, ...]]:
-        """Structures that have only numbers. In flexible versions, `shape` ends with a pad byte for the tagged fields."""
-        size, at = shape.size, self._at
-        block = self._view[at : at + count * size]
-        if len(block) == count * size and not (self._flexible and any(block[size - 1 :: size])):
+    def structures(self, size: int, count: int) -> list[bytes]:
+        """The bytes of structures that have `size` each. In flexible versions, the last byte stands for the tagged fields."""
+        at = self._at
+        block = bytes(self._view[at : at + count * size])
+        if len(block) == count * size and not (self._flexible and block[size - 1 :: size].strip(b"\0")):
             self._at += count * size
-            return shape.iter_unpack(block)
-        return [self._tagged(shape) for _ in sliced_rows(range(count))]
+            return _splitter(size)(block)
+        return [self._tagged(size) for _ in sliced_rows(range(count))]
 
-    def _tagged(self, shape: Struct) -> tuple[int, ...]:
-        values = self.fields(shape)
+    def _tagged(self, size: int) -> bytes:
+        raw = bytes(self.take(size))
         self._at -= self._flexible
         self.tags()
-        return values
+        return raw
 
     def varint(self) -> int:
         value = shift = 0

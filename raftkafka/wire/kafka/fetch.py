@@ -1,23 +1,34 @@
 """Fetch (1), versions 4 to 18. The codec is written by hand because this is a hot path.
 
-Layer 2. Records are passed on unchanged, in the buffers that they were read into.
+Layer 2. Records are passed on unchanged, in the buffers that they were read into. Rows and entries that repeat
+those of the connection's last fetch are not decoded or encoded again (`known_rows`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Mapping, Sequence
 from functools import cache
+from operator import attrgetter
 from struct import Struct
-from typing import Any, Final
+from typing import Final
 
-from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse, ForgottenPartition
+from raftkafka.model.api.fetch import (
+    READ_COMMITTED,
+    Fetch,
+    FetchPartition,
+    FetchPartitionResponse,
+    FetchResponse,
+    ForgottenPartition,
+)
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_EPOCH, NO_NODE, NO_OFFSET, NodeId, PartitionIndex, TopicId
+from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicId
 from raftkafka.model.kafka_types import unsigned_varint
+from raftkafka.model.listed_rows import ListedRows
 from raftkafka.model.slices import pause, sliced, sliced_rows, sliced_sparsely
 from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
+from raftkafka.wire.kafka.known_rows import KnownRows, KnownTopics, LastFetch, shape_of
 from raftkafka.wire.kafka.produce import Addresses, Asked, encoded_count, endpoints
 from raftkafka.wire.native.codec import Buffer
 
@@ -30,20 +41,17 @@ WITHOUT_REPLICA_FROM: Final = 15
 ENDPOINTS_FROM: Final = 16
 NO_SESSION_EPOCH: Final = -1
 
-STEP_ROWS: Final = 64
+STEP_ROWS: Final = 128
 """Decoding may pause after this many partitions."""
 
 _LIMITS: Final = Struct(">iiib")  # longest wait, least and most bytes, isolation level
 _SESSION_LIMITS: Final = Struct(">iiibii")  # with the session's id and epoch
-_WANTED_4: Final = Struct(">iqi")
-_WANTED_5: Final = Struct(">iqqi")
-_WANTED_9: Final = Struct(">iiqqi")
-_WANTED_FLEXIBLE: Final = Struct(">iiq4xqix")  # skips the last fetched epoch, which only Kafka's followers need
 _HEAD: Final = Struct(">ihi")  # throttle time, error, session id
 _PARTITION: Final = Struct(">ihqqq")  # index, error, high watermark, last stable offset, log start
 _SOUND: Final = Struct(">i2xqqq").pack  # the same without an error
 _ABORTED: Final = Struct(">qq")  # producer id, first offset
 _LEADER: Final = Struct(">BBBiiB")
+_INDEX_OF: Final = attrgetter("partition")
 _MINUS_ONE: Final = b"\xff" * 4
 _REPLICA_STATE_TAG: Final = 1
 _PREFERRED_FROM: Final = 11
@@ -54,7 +62,7 @@ _ELSEWHERE: Final = frozenset({ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCE
 """Errors whose response names the current leader."""
 
 
-def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], Fetch]:
+def read(given: Cursor, version: int, names: TopicNames, last: LastFetch) -> tuple[list[Asked], Fetch]:
     replica_id = given.int32() if version < WITHOUT_REPLICA_FROM else -1
     if version >= SESSIONS_FROM:
         max_wait_ms, min_bytes, max_bytes, isolation_level, session_id, session_epoch = given.fields(_SESSION_LIMITS)
@@ -63,30 +71,20 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
         session_id, session_epoch = 0, NO_SESSION_EPOCH
     topics: list[Asked] = []
     partitions: list[FetchPartition] = []
+    shape, known, inherited = shape_of(version), KnownTopics(), last.inheritance(version, isolation_level)
     for _ in sliced_rows(range(given.count())):
         # A topic that does not exist stays in the session, and may appear.
         key, topic_id, _ = given.topic(names, by_id=version >= BY_ID)
-        indexes: list[int] = []
-        left = given.count()
-        while left:
-            count = min(STEP_ROWS, left)
-            step = [
-                FetchPartition(
-                    topic_id=topic_id,
-                    partition=index,
-                    current_leader_epoch=epoch,
-                    fetch_offset=offset,
-                    log_start_offset=log_start,
-                    max_bytes=limit if limit > 0 else 0,  # noqa: FURB136 - `max` is five times slower
-                )
-                for index, epoch, offset, log_start, limit in _wanted(given, version, count)
-            ]
-            partitions += step
-            indexes += [each.partition for each in step]
-            if left := left - count:
+        first = len(partitions)
+        if left := given.count():
+            rows = known[topic_id] = known.get(topic_id) or inherited.pop(topic_id, None) or KnownRows(topic_id, shape)
+            while left > STEP_ROWS:
+                partitions += map(rows.__getitem__, given.structures(shape.size, STEP_ROWS))
+                left -= STEP_ROWS
                 pause()
+            partitions += map(rows.__getitem__, given.structures(shape.size, left))
         given.tags()
-        topics.append(Asked(key, topic_id, indexes))
+        topics.append(Asked(key, topic_id, list(map(_INDEX_OF, partitions[first:]))))
     forgotten = _forgotten(given, version, names) if version >= 7 else ()
     rack_id = (given.string() or "") if version >= 11 else ""
     if version < WITHOUT_REPLICA_FROM:
@@ -101,20 +99,10 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], F
         isolation_level=isolation_level,
         session_id=session_id,
         session_epoch=session_epoch,
-        partitions=tuple(partitions),
+        partitions=last.listed(partitions, known),
         forgotten=forgotten,
         rack_id=rack_id,
     )
-
-
-def _wanted(given: Cursor, version: int, count: int) -> Iterable[tuple[Any, ...]]:
-    """The index, leader epoch, fetch offset, log start and limit of each partition."""
-    if version >= 9:
-        return given.structures(_WANTED_FLEXIBLE if version >= FLEXIBLE else _WANTED_9, count)
-    if version >= 5:
-        rows = given.structures(_WANTED_5, count)
-        return [(index, NO_EPOCH, offset, log_start, limit) for index, offset, log_start, limit in rows]
-    return [(index, NO_EPOCH, offset, NO_OFFSET, limit) for index, offset, limit in given.structures(_WANTED_4, count)]
 
 
 def _tagged_replica_id(given: Cursor) -> int:
@@ -139,36 +127,45 @@ def _forgotten(given: Cursor, version: int, names: TopicNames) -> tuple[Forgotte
 
 def write(
     topics: list[Asked],
+    request: Fetch,
     response: FetchResponse,
     version: int,
     *,
-    whole: bool,
-    committed: bool,
     names: TopicNames,
     addresses: Addresses,
 ) -> list[Buffer]:
-    """Encode a response. A full one lists all requested partitions in order, an incremental one only those that
-    changed. `committed` is True for a read_committed client.
-    """
-    flexible = version >= FLEXIBLE
+    """Encode a response. A full one lists all requested partitions in order, an incremental one only those that changed."""
+    flexible, committed = version >= FLEXIBLE, request.isolation_level == READ_COMMITTED
     head = _HEAD.pack(response.throttle_time_ms, response.error_code, response.session_id)
     pieces = [head if version >= 7 else head[:4]]
     out: list[Buffer] = []
-    groups = _whole(topics, response, version, names) if whole else _news(topics, response, version, names)
+    known: Mapping[TopicId, KnownRows] = {}
     if response.error_code is not _NONE:
         # Older versions have no field for the error of the whole request, so each partition reports it.
         refused = topics if version < SESSIONS_FROM else []
-        groups = [
-            (response.error_code, each.key, each.partitions, [None] * len(each.partitions)) for each in sliced(refused)
+        groups: list[_Group] = [
+            (each.topic_id, each.key, each.partitions, [None] * len(each.partitions)) for each in sliced(refused)
         ]
+    elif request.session_epoch > 0:
+        groups = _news(topics, response, version, names)
+    else:
+        groups = _whole(topics, response)
+        if type(request.partitions) is ListedRows:
+            known = request.partitions.known
     pieces.append(encoded_count(len(groups), flexible))
     # What most entries have after their offsets: no aborted transactions, and no preferred replica.
     usual = _usual(version, committed)
     without_records = usual + (b"\1\0" if flexible else bytes(4))
     is_usual = version >= 5
-    for missing, key, indexes, entries in sliced_rows(groups):
+    leaders: set[NodeId] = set()
+    for topic_id, key, indexes, entries in sliced_rows(groups):
         pieces += (key, encoded_count(len(indexes), flexible))
-        for index, one in zip(sliced_sparsely(indexes), entries, strict=True):
+        rows = known.get(topic_id)
+        encoded, changed = ((), range(len(indexes))) if rows is None else rows.repeated(indexes, entries)
+        done = 0
+        for at in sliced_sparsely(changed):
+            pieces += encoded[done:at]
+            index, one, done = indexes[at], entries[at], at + 1
             if (
                 one is not None
                 and one.error_code is _NONE
@@ -181,9 +178,14 @@ def write(
                     out += (b"".join([*pieces, told, usual, encoded_count(size, flexible)]), one.records)
                     pieces = [b"\0"] if flexible else []
                 else:
-                    pieces += (told, without_records)
+                    pieces.append(told := told + without_records)
+                    if rows is not None:
+                        rows.entries[index], rows.encoded[index] = one, told
                 continue
             size = 0 if one is None else len(one.records)
+            if one is not None and version >= ENDPOINTS_FROM:
+                leaders.add(one.current_leader)
+            missing = response.error_code or _missing(topic_id, version, names)
             pieces += (_partition(index, one, missing, version, committed=committed), encoded_count(size, flexible))
             if one is not None and size:
                 out += (b"".join(pieces), one.records)
@@ -191,10 +193,10 @@ def write(
             if flexible:
                 elsewhere = one is not None and one.error_code in _ELSEWHERE and one.current_leader != -1
                 pieces.append(_leader(one) if elsewhere else b"\0")  # type: ignore[arg-type]
+        pieces += encoded[done:]
         if flexible:
             pieces.append(b"\0")
     if flexible:
-        leaders = {each.current_leader for each in response.partitions} if version >= ENDPOINTS_FROM else set()
         pieces.append(endpoints(leaders, addresses))
     if pieces:
         out.append(b"".join(pieces))
@@ -207,11 +209,11 @@ def _usual(version: int, committed: bool) -> bytes:
     return aborted + _MINUS_ONE if version >= _PREFERRED_FROM else aborted
 
 
-_Group = tuple[ErrorCode, bytes, Sequence[int], Sequence[FetchPartitionResponse | None]]
-"""The error of missing partitions, the topic's raw name or id, the partitions, and their entries."""
+_Group = tuple[TopicId, bytes, Sequence[int], Sequence[FetchPartitionResponse | None]]
+"""The topic's id, its raw name or id, the partitions, and their entries."""
 
 
-def _whole(topics: list[Asked], response: FetchResponse, version: int, names: TopicNames) -> list[_Group]:
+def _whole(topics: list[Asked], response: FetchResponse) -> list[_Group]:
     groups: list[_Group] = []
     found: dict[tuple[TopicId, int], FetchPartitionResponse] | None = None
     at = 0
@@ -224,7 +226,7 @@ def _whole(topics: list[Asked], response: FetchResponse, version: int, names: To
             if found is None:
                 found = {(each.topic_id, each.partition): each for each in sliced(response.partitions)}
             entries = [found.get((topic_id, index)) for index in sliced(indexes)]
-        groups.append((_missing(topic_id, version, names), key, indexes, entries))
+        groups.append((topic_id, key, indexes, entries))
     return groups
 
 
@@ -247,7 +249,7 @@ def _news(topics: list[Asked], response: FetchResponse, version: int, names: Top
             name = names.topic_name(topic_id) or absent_name(topic_id)
             key = bytes(topic_id) if version >= BY_ID else None if name is None else _string(name, version)
         if key is not None:
-            named.append((_missing(topic_id, version, names), key, [each.partition for each in entries], entries))
+            named.append((topic_id, key, [each.partition for each in entries], entries))
     return named
 
 

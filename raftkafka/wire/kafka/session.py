@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
-from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchResponse
+from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.produce import ProduceResponse
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse
 from raftkafka.model.api.share_fetch import ShareAcknowledgeResponse, ShareFetchResponse
@@ -35,6 +35,7 @@ from raftkafka.wire.kafka.apis import (
 )
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.incoming import KafkaIncoming
+from raftkafka.wire.kafka.known_rows import LastFetch
 from raftkafka.wire.kafka.noted_names import NotedNames
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.session import ROWS_FACTORS, Incoming, Received
@@ -68,6 +69,7 @@ class KafkaSession:
         """True while SASL messages are exchanged without request and response headers."""
         self._names = names
         self._listener = listener
+        self._last_fetch = LastFetch()
 
     def receive(self, view: memoryview, limit: int = 1_000_000) -> Received:
         """As `wire.session.ServerSession.receive`."""
@@ -121,11 +123,13 @@ class KafkaSession:
         asked: Any = None
         names, factor = NotedNames(self._names), ROWS_FACTORS.get(key, 1)
         if key in _BY_HAND:
-            by_hand = produce if key == PRODUCE else fetch
-            flexible = version >= by_hand.FLEXIBLE
+            flexible = version >= (produce.FLEXIBLE if key == PRODUCE else fetch.FLEXIBLE)
             cursor = Cursor(frame, at, flexible=flexible, elements_max=self.rows_max)
             cursor.tags()
-            asked, request = by_hand.read(cursor, version, names)
+            if key == PRODUCE:
+                asked, request = produce.read(cursor, version, names)
+            else:
+                asked, request = fetch.read(cursor, version, names, self._last_fetch)
         elif key in _OF_SHARE_SESSIONS:
             cursor = Cursor(frame, at, flexible=True, elements_max=self.rows_max * factor)
             cursor.tags()
@@ -198,16 +202,8 @@ class KafkaSession:
                 response = FetchResponse(error_code=response.code, partitions=())
             assert isinstance(response, FetchResponse)
             assert isinstance(incoming.request, Fetch)
-            whole = incoming.request.session_epoch <= 0
-            committed = incoming.request.isolation_level == READ_COMMITTED
             body = fetch.write(
-                incoming.asked,
-                response,
-                version,
-                whole=whole,
-                committed=committed,
-                names=self._names,
-                addresses=self._address,
+                incoming.asked, incoming.request, response, version, names=self._names, addresses=self._address
             )
             flexible = version >= fetch.FLEXIBLE
         elif key in _OF_SHARE_SESSIONS:

@@ -266,9 +266,9 @@ def test_all_partitions_of_a_fetch_are_read(version, count):
 def test_tagged_fields_between_structures_are_skipped():
     rows = b"\0\1\0" + b"\0\2\1\7\2ab" + b"\0\3\0"
     cursor = Cursor(memoryview(rows + b"\x09"), 0, flexible=True, elements_max=10)
-    assert (list(cursor.structures(struct.Struct(">hx"), 3)), cursor.int8()) == ([(1,), (2,), (3,)], 9)
+    assert ([each[:2] for each in cursor.structures(3, 3)], cursor.int8()) == ([b"\0\1", b"\0\2", b"\0\3"], 9)
     with pytest.raises(ProtocolError):
-        Cursor(memoryview(rows[:-1]), 0, flexible=True, elements_max=10).structures(struct.Struct(">hx"), 3)
+        Cursor(memoryview(rows[:-1]), 0, flexible=True, elements_max=10).structures(3, 3)
 
 
 def test_a_topic_that_is_gone_is_not_remembered():
