@@ -139,7 +139,9 @@ class Partition:
     @property
     def last_stable_offset(self) -> Offset:
         """Consumers with `read_committed` read below it: every transaction there is decided."""
-        return Offset(max(self.log.producers.stable_below(self.high_watermark), self.appender.log_start_offset))
+        state = self.appender
+        stable = Offset(self.log.producers.stable_below(state.high_watermark))
+        return stable if stable > state.log_start_offset else state.log_start_offset  # noqa: FURB136 - `max` is slower
 
     @property
     def earliest_offset(self) -> Offset:

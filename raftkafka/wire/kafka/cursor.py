@@ -80,7 +80,7 @@ class Cursor:
     def structures(self, size: int, count: int) -> list[bytes]:
         """The bytes of structures that have `size` each. In flexible versions, the last byte stands for the tagged fields."""
         at = self._at
-        block = bytes(self._view[at : at + count * size])
+        block = self._view[at : at + count * size].tobytes()
         if len(block) == count * size and not (self._flexible and block[size - 1 :: size].strip(b"\0")):
             self._at += count * size
             return _splitter(size)(block)
@@ -95,6 +95,9 @@ class Cursor:
     def varint(self) -> int:
         value = shift = 0
         view, at = self._view, self._at
+        if at < len(view) and (byte := view[at]) < 0x80:
+            self._at = at + 1
+            return byte
         while True:
             if at >= len(view) or shift > 28:
                 malformed("a varint that does not end")
@@ -128,7 +131,7 @@ class Cursor:
         count = self.varint() - 1 if self._flexible else self.int32()
         if count > len(self._view) - self._at:
             malformed("an array announces more than is there")
-        return self._counted(max(0, count))
+        return self._counted(count) if count > 0 else 0
 
     def _counted(self, count: int) -> int:
         self._elements_left -= count
@@ -157,8 +160,8 @@ class Cursor:
         The name of a missing topic gets an `absent_id`, so that the rights to it are checked like those to any other.
         """
         if by_id:
-            raw = bytes(self.take(UUID_BYTES))
-            return raw, TopicId(raw), names.topic_name(TopicId(raw)) is not None
+            raw = TopicId(self.take(UUID_BYTES).tobytes())
+            return raw, raw, names.topic_name(raw) is not None
         start = self._at
         name = self.string() or ""
         key, topic_id = bytes(self._view[start : self._at]), names.topic_id(name)

@@ -24,7 +24,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicId
 from raftkafka.model.kafka_types import unsigned_varint
 from raftkafka.model.listed_rows import ListedRows
-from raftkafka.model.slices import pause, sliced, sliced_rows, sliced_sparsely
+from raftkafka.model.slices import FEW_ROWS, pause, sliced, sliced_rows, sliced_sparsely
 from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
@@ -158,14 +158,16 @@ def write(
     without_records = usual + (b"\1\0" if flexible else bytes(4))
     is_usual = version >= 5
     leaders: set[NodeId] = set()
+    encoded = 0
     for topic_id, key, indexes, entries in sliced_rows(groups):
         pieces += (key, encoded_count(len(indexes), flexible))
-        rows = known.get(topic_id)
-        encoded, changed = ((), range(len(indexes))) if rows is None else rows.repeated(indexes, entries)
-        done = 0
-        for at in sliced_sparsely(changed):
-            pieces += encoded[done:at]
-            index, one, done = indexes[at], entries[at], at + 1
+        sent = known[topic_id].sent if topic_id in known else {}
+        for index, one in zip(indexes, entries, strict=True):
+            if (last := sent.get(index)) is not None and last[0] is one:
+                pieces.append(last[1])
+                continue
+            if not (encoded := encoded + 1) % FEW_ROWS:
+                pause()
             if (
                 one is not None
                 and one.error_code is _NONE
@@ -179,8 +181,7 @@ def write(
                     pieces = [b"\0"] if flexible else []
                 else:
                     pieces.append(told := told + without_records)
-                    if rows is not None:
-                        rows.entries[index], rows.encoded[index] = one, told
+                    sent[index] = one, told
                 continue
             size = 0 if one is None else len(one.records)
             if one is not None and version >= ENDPOINTS_FROM:
@@ -193,7 +194,6 @@ def write(
             if flexible:
                 elsewhere = one is not None and one.error_code in _ELSEWHERE and one.current_leader != -1
                 pieces.append(_leader(one) if elsewhere else b"\0")  # type: ignore[arg-type]
-        pieces += encoded[done:]
         if flexible:
             pieces.append(b"\0")
     if flexible:

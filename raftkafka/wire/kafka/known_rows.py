@@ -7,9 +7,6 @@ alive, so the broker decides how long it lasts.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from itertools import compress, count, repeat
-from operator import is_not
 from struct import Struct
 from typing import Any, Final
 from weakref import ref
@@ -38,15 +35,14 @@ def shape_of(version: int) -> Struct:
 class KnownRows(dict[bytes, FetchPartition]):
     """The rows of one topic by their bytes, at most one for each partition. A missing row is decoded."""
 
-    __slots__ = ("_raw", "_shape", "_topic_id", "encoded", "entries", "new")
+    __slots__ = ("_raw", "_shape", "_topic_id", "new", "sent")
 
     def __init__(self, topic_id: TopicId, shape: Struct) -> None:
         self._topic_id = topic_id
         self._shape = shape
         self._raw: dict[int, bytes] = {}
-        self.entries: dict[int, FetchPartitionResponse] = {}
-        """For each partition, the last entry without records. `encoded` has its bytes."""
-        self.encoded: dict[int, bytes] = {}
+        self.sent: dict[int, tuple[FetchPartitionResponse, bytes]] = {}
+        """For each partition, the last entry without records, and its bytes."""
         self.new: list[FetchPartition] = []
         """The rows that the current request has had to decode."""
 
@@ -73,12 +69,6 @@ class KnownRows(dict[bytes, FetchPartition]):
         )
         self.new.append(row)
         return row
-
-    def repeated(self, indexes: Sequence[int], entries: Sequence[object]) -> tuple[Sequence[bytes], Sequence[int]]:
-        """The bytes that were last sent for these partitions, and the positions at which `entries` has another entry."""
-        last = map(self.entries.get, indexes, repeat(False))  # None stands for a missing entry
-        changed = list(compress(count(), map(is_not, entries, last)))
-        return list(map(self.encoded.get, indexes, repeat(b""))), changed
 
 
 class KnownTopics(dict[TopicId, KnownRows]):
