@@ -21,7 +21,7 @@ from raftkafka.broker.fetch.session import FetchRow, FetchSession, Topics
 from raftkafka.model.api.fetch import Fetch, FetchPartition
 from raftkafka.model.context import RequestContext
 from raftkafka.model.ids import NO_NODE, TopicIdPartition
-from raftkafka.model.slices import sliced_sparsely
+from raftkafka.model.slices import FEW_ROWS, pause, sliced_sparsely
 from raftkafka.replica.fetch_session import NO_SESSION
 
 IDLE_S: Final = 5.0
@@ -67,6 +67,8 @@ class ImplicitSession(FetchSession):
             for row in sliced_sparsely(list(filterfalse(listed.__contains__, self.rows.values()))):
                 del self._by_asked[id(row.asked)]
                 self.forget(row.key)
+        if len(order) > FEW_ROWS:
+            pause()
         if len(self.due) > 1:
             # A client rotates its partitions, so that each gets its turn at a full response.
             self.due = dict.fromkeys(filter(self.due.__contains__, order))
@@ -95,8 +97,10 @@ class ImplicitSession(FetchSession):
             self.clear()
 
     def clear(self) -> None:
+        # These go first, so that the rows are freed between the pauses.
+        self._order, self._by_asked = [], {}
         super().clear()
-        self._order, self._by_asked, self._listed = [], {}, ()
+        self._listed = ()
 
 
 class ImplicitSessions:
