@@ -252,12 +252,14 @@ async def bill(cluster: Cluster, name: str, is_done: asyncio.Event) -> None:
 @pytest.mark.release
 async def test_each_order_has_one_bill_while_nodes_are_killed(cluster: Cluster) -> None:
     """The second worker joins in the middle, so partitions move as well."""
-    orders = [b"%d" % number for number in range(2_000)]
+    orders = [b"%d" % number for number in range(3 * 700)]
     for topic in ("orders", "bills"):
         await cluster.create_topic(topic, partitions=2, replicas=3, min_insync_replicas="2")
-    async with Producer(cluster.bootstrap) as producer:
-        for partition in range(2):
-            await (await producer.send_batch("orders", orders, partition=partition))
+
+    async def order(some: list[bytes]) -> None:
+        async with Producer(cluster.bootstrap) as producer:
+            for partition in range(2):
+                await (await producer.send_batch("orders", some, partition=partition))
 
     async def bills() -> list[list[bytes | None]]:
         return [await seen(cluster, "bills", partition=partition) for partition in range(2)]
@@ -265,8 +267,10 @@ async def test_each_order_has_one_bill_while_nodes_are_killed(cluster: Cluster) 
     is_done = asyncio.Event()
     async with asyncio.TaskGroup() as workers:
         workers.create_task(bill(cluster, "billing-0", is_done))
-        for node_id in cluster.node_ids:
+        for turn, node_id in enumerate(cluster.node_ids):
             before = sum(map(len, await bills()))
+            # The workers may have billed all earlier orders while a node restarted.
+            await order(orders[turn * 700 : (turn + 1) * 700])
 
             async def has_moved(before: int = before) -> bool:
                 return sum(map(len, await bills())) > before
