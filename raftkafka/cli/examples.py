@@ -117,6 +117,7 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     "rk link salvage": ("rk link salvage failover.txt --bootstrap-server east1:9092 --promoted west1:9092",),
     "rk link delete": ("rk link delete old", "rk link delete old --delete-topics"),
     "rk backup status": ("rk backup status", "rk backup status --wait"),
+    "rk backup now": ("rk backup now",),
     "rk backup list": ("rk backup list", "rk backup list --from s3://backups/kafka --from-config store.properties"),
     "rk backup verify": ("rk backup verify", "rk backup verify --from-config server.properties --at 1h"),
     "rk backup restore": ("rk backup restore --from s3://backups", "rk backup restore --topic orders --as old --at 5m"),
