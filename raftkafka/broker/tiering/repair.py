@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from raftkafka.broker.partitions.follower_copies import oldest_copy
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.tiering.segment_upload import Upload
+from raftkafka.model.escaping import shell_command
 from raftkafka.model.ids import Offset
 from raftkafka.model.tiers import Head
 from raftkafka.ports.object_store import BadObjectError
@@ -98,7 +99,6 @@ def _with_remedy(partition: Partition, error: BadObjectError, *, before: Offset)
     copy = oldest_copy(partition)
     if copy is not None and copy.start < before:
         return f"{error}; put it back if you can; {copy.remedy}"
-    return (
-        f"{error}; no replica has its first records, so put it back, or give them up for good, with `rk topic delete-records "
-        f"{partition.topic} --partition {partition.topic_partition.partition} --before {before}`"
-    )
+    index = partition.topic_partition.partition
+    deletion = shell_command("rk topic delete-records", partition.topic, partition=index, before=before)
+    return f"{error}; no replica has its first records, so put it back, or give them up for good, with `{deletion}`"

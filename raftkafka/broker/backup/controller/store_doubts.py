@@ -29,6 +29,7 @@ from raftkafka.broker.requests.services import Services
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import ApiError
+from raftkafka.model.escaping import shell_command
 from raftkafka.model.fields import INT64_MAX
 from raftkafka.model.ids import NO_OFFSET, Offset, TopicIdPartition
 from raftkafka.model.listing import some
@@ -233,7 +234,7 @@ def _cause_of(image: Image, doubts: Mapping[TopicIdPartition, _Doubt]) -> str:
         return f"{cause}; {remedy}"
 
     topic = image.topics[key.topic_id].name
-    saving = f"`rk backup restore --topic {topic} --partial --as NEW_NAME`"
+    saving = f"`{shell_command('rk backup restore', topic=topic, partial=True)} --as NEW_NAME`"
     gaps = (gap for each in sliced(lost) if each.topic_id == key.topic_id for gap in sliced(doubts[each].gaps))
     if any(each.is_page or each.name.endswith(MANIFEST) for each in gaps):
         # The new restore points have the same lost listing, but an older one may still reach its records. That one
@@ -242,8 +243,8 @@ def _cause_of(image: Image, doubts: Mapping[TopicIdPartition, _Doubt]) -> str:
             ", and again under another name with `--at` and the newest sound restore point that `rk backup verify` names; "
             f"what neither has below offset {offsets.stop} is given up, even if the store has it"
         )
+    deletion = shell_command("rk topic delete-records", topic, partition=key.partition, before=offsets.stop)
     return (
-        f"{cause}; otherwise first save the older records with {saving}; only then run `rk topic delete-records {topic} "
-        f"--partition {key.partition} --before {offsets.stop}`, which deletes all older records too; see the runbook "
-        "object-store"
+        f"{cause}; otherwise first save the older records with {saving}; only then run `{deletion}`, which deletes all "
+        "older records too; see the runbook object-store"
     )
