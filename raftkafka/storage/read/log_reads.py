@@ -60,8 +60,9 @@ class LogReads:
             try:
                 result = await self._reader.read_cold(offset, max_bytes=max_bytes, end=below, min_one=min_one)
             except (StorageError, CorruptionError):
-                # If the log changed during the read, the error does not indicate a disk failure.
-                if changes == self._reader.changes:
+                # If the log changed during the read, the error does not indicate a disk failure. A raised start counts
+                # too, because the epochs below it are forgotten before their segments go.
+                if changes == self._reader.changes and offset >= self._state.log_start_offset:
                     raise
                 continue
             if result is not None and changes == self._reader.changes:
