@@ -71,7 +71,10 @@ def check(image: Image, request: RestoreBackup) -> None:
         if name == SCHEMAS_TOPIC and name in image.topic_ids:
             raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, _SCHEMAS_EXIST)
         if name in image.topic_ids:
-            text = f"topic {name!r} exists; delete it first, or restore it under another name with --as"
+            text = (
+                f"topic {name!r} exists; restore it under another name with --as; "
+                "to replace it, stop its producers and run rk backup now before you delete it"
+            )
             raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, text)
         return
     # The registry's topic cannot simply be deleted, so it has its own advice.
