@@ -110,8 +110,13 @@ async def spellings(state: State, call: Call, version: Version, *, normalize: bo
 async def check_new(state: State, call: Call, subject: str, schema: Schema) -> None:
     """Apply `validateNewSchemas`. If it is not set, names are checked and defaults are not."""
     wanted = state.config(subject).get("validateNewSchemas")
-    if wanted is not False:
-        await call.ask("check_new", source(state, subject, schema), wanted is True)
+    if wanted is False:
+        return
+    earlier = []
+    latest = state.get(subject, LATEST)
+    if latest and latest.schema.type == schema.type and await spellings(state, call, latest, normalize=False):
+        earlier.append(source(state, subject, latest.schema))
+    await call.ask("check_new", source(state, subject, schema), wanted is True, *earlier)
 
 
 def target(state: State, owner: str, reference: Reference, *, deleted: bool) -> Version:

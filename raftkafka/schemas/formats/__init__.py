@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import signal
 import sys
+from collections.abc import Sequence
 from importlib import import_module
 from types import ModuleType
 from typing import Final, NamedTuple, Protocol, Self
@@ -35,8 +36,22 @@ class Parsed(Protocol):
     def text(self, *, normalize: bool) -> str:
         """The canonical text, which is stored and compared."""
 
-    def check_new(self, *, defaults: bool) -> None:
-        """Apply the rules that only new schemas must meet, if the format has any. Raises InvalidSchemaError."""
+    def meaning(self) -> str:
+        """A text that is equal for all spellings of this schema, such as the one that Java prints. It is never stored.
+
+        It differs for two schemas that a reader or generated code could tell apart.
+        """
+        return self.text(normalize=False)
+
+    def earlier_texts(self, *, normalize: bool) -> tuple[str, ...]:  # noqa: ARG002 - the formats use it
+        """What earlier releases have stored for this source, where that differs from `text`."""
+        return ()
+
+    def check_new(self, *, defaults: bool, earlier: Sequence[Self] = ()) -> None:
+        """Apply the rules that only new schemas must meet, if the format has any. Raises InvalidSchemaError.
+
+        `earlier` has the subject's latest version, if that is valid and of this format. What it has may stay.
+        """
 
     def formatted(self, form: str) -> str | None:
         """The text for `?format=form`, or None if this format has no such form."""

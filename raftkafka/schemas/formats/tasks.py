@@ -18,8 +18,19 @@ def text(source: Sequence[Any], normalize: bool) -> str:
     return parsed(source).text(normalize=normalize)
 
 
-def check_new(source: Sequence[Any], defaults: bool) -> None:
-    parsed(source).check_new(defaults=defaults)
+def meaning(source: Sequence[Any]) -> str:
+    return parsed(source).meaning()
+
+
+def earlier_texts(source: Sequence[Any], normalize: bool) -> tuple[str, ...]:
+    return parsed(source).earlier_texts(normalize=normalize)
+
+
+def check_new(source: Sequence[Any], defaults: bool, *earlier: Sequence[Any]) -> None:
+    if earlier:
+        parsed(source).check_new(defaults=defaults, earlier=[parsed(each) for each in earlier])
+    else:
+        parsed(source).check_new(defaults=defaults)
 
 
 def formatted(source: Sequence[Any], form: str) -> str | None:
