@@ -81,7 +81,7 @@ def linked(value):
     ("writer", "reader", "problem"),
     [
         (OPEN, WITH_A, "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL"),
-        (WITH_A, OPEN, ""),
+        (OPEN | WITH_A, OPEN, ""),
         (CLOSED, CLOSED | WITH_A, ""),
         (CLOSED, CLOSED | WITH_A | NEEDS_A, "REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL"),
         (CLOSED | WITH_A, CLOSED, "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL"),
