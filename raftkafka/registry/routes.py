@@ -56,6 +56,8 @@ _ROUTES: Final[dict[str, dict[str, Handler]]] = {
 
 def route(method: str, raw_path: str) -> tuple[Handler, dict[str, str]]:
     """The handler of a request, and the parameters in its path."""
+    if method == "HEAD":  # The HTTP server leaves out the body.
+        method = "GET"
     segments = [unquote(each) for each in raw_path.strip("/").split("/")]
     # Every route also exists below /contexts/NAME.
     is_in_context = segments[0] == "contexts" and len(segments) > 2
