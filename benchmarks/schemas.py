@@ -30,8 +30,14 @@ FORMATS: Final[dict[str, Callable[[int], str]]] = {
         {"type": "record", "name": "R", "fields": [{"name": f"f{n}", "type": "int", "default": 0}]}
     ),
     "JSON": lambda n: json.dumps({"type": "object", "title": f"t{n}", "properties": {"a": {"type": "integer"}}}),
-    "PROTOBUF": lambda n: f'syntax = "proto3";\nmessage R {{\n  int32 f{n} = 1;\n}}\n',
+    "PROTOBUF": lambda n: f'syntax = "proto3"; message R {{ oneof o {{ bool a = 2; }} int32 f{n} = 1; }}',
 }
+RESPELLED: Final[dict[str, Callable[[int], str]]] = {
+    "AVRO": lambda n: json.dumps(json.loads(FORMATS["AVRO"](n)) | {"doc": None, "aliases": []}),
+    "JSON": lambda n: json.dumps(json.loads(FORMATS["JSON"](n)), sort_keys=True),
+    "PROTOBUF": lambda n: f'syntax = "proto3"; message R {{ int32 f{n} = 1; oneof o {{ bool a = 2; }} }}',
+}
+"""The same schemas in texts that no index of stored texts finds."""
 SHAPES: Final = {
     "subjects": (sys.maxsize, "BACKWARD"),
     "200-subjects": (200, "BACKWARD"),
@@ -79,12 +85,14 @@ class Registry:
     def timed_requests(self, turn: int) -> Iterator[tuple[str, float]]:
         """The name and the milliseconds of each."""
         old, new = turn * 7_919 % self._size, self._size + turn
-        # Ten subjects get all new versions, because a subject's first registration parses its stored versions.
+        # Ten subjects get all new versions and other spellings, because the first of either parses the stored versions.
+        recent = self._recent(turn)
         grown = self._subject(new if self._subjects > self._size else turn % 10)
         for name, *request in (
             ("by id", "GET", f"/schemas/ids/{old + 1}"),
             ("by subject", "GET", f"/subjects/{self._subject(old)}/versions/latest"),
             ("by schema", "POST", f"/subjects/{self._subject(old)}", self._schema(old)),
+            ("by spelling", "POST", f"/subjects/{self._subject(recent)}", self._respelled(recent)),
             ("registration", "POST", f"/subjects/{grown}/versions", self._schema(new)),
         ):
             began = time.perf_counter()
@@ -107,6 +115,15 @@ class Registry:
 
     def _subject(self, index: int) -> str:
         return f"s{index % self._subjects}"
+
+    def _recent(self, turn: int) -> int:
+        """One of the newest 500 schemas, or of the newest ten in one of ten subjects if they share the schemas."""
+        if 1 < self._subjects < self._size:
+            return (turn % 10 - (turn // 10 % 10 + 1) * self._subjects) % self._size
+        return (-1 - turn % 500) % self._size
+
+    def _respelled(self, index: int) -> dict[str, str]:
+        return {"schemaType": self._type, "schema": RESPELLED[self._type](index)}
 
     def _schema(self, index: int) -> dict[str, str]:
         return {"schemaType": self._type, "schema": FORMATS[self._type](index)}
@@ -139,9 +156,8 @@ def main() -> None:
     parser.add_argument("--sizes", nargs=2, type=int, default=[2_000, 20_000])
     parser.add_argument("--requests", type=int, default=200, help="of each kind; the median counts")
     options = parser.parse_args()
-    print(
-        "| format | shape | ms by id | by subject | by schema | registration | longest turn, ms |\n" + "|---" * 7 + "|"
-    )
+    print("| format | shape | ms by id | by subject | by schema | by spelling | registration | longest turn, ms |")
+    print("|---" * 8 + "|")
     met = [_row(each, shape, options.sizes, options.requests) for each in options.formats for shape in options.shapes]
     sys.exit(0 if all(met) else 1)
 

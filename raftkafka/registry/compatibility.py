@@ -7,7 +7,7 @@ from typing import Final
 from raftkafka.model.rights import AclOperation
 from raftkafka.model.slices import sliced
 from raftkafka.registry.call import Call
-from raftkafka.registry.resolution import source, spellings
+from raftkafka.registry.resolution import reading, source
 from raftkafka.registry.state import State
 from raftkafka.registry.values import Schema, Version
 from raftkafka.schemas.formats import Problem
@@ -45,9 +45,8 @@ async def violations(
 
 async def _conflicts(state: State, call: Call, subject: str, schema: Schema, *, old: Version, level: str) -> list[str]:
     """Compare `schema` with one version. The messages have the layout of Confluent's, which clients show."""
-    if old.schema.type == schema.type and not await spellings(state, call, old, normalize=False):
-        advice = "is invalid here or beyond a limit; delete it, or set the compatibility level to NONE"
-        return [f"{{errorType:'OLD_SCHEMA_INVALID', description:'Version {old.number} {advice}'}}"]
+    if old.schema.type == schema.type and (fault := (await reading(state, call, old)).fault):
+        return [_unreadable(call, old, fault)]
 
     messages = []
     if level.startswith(("BACKWARD", "FULL")):
@@ -64,6 +63,18 @@ async def _conflicts(state: State, call: Call, subject: str, schema: Schema, *, 
         messages.append(f"{{oldSchema: '{old.schema.text}'}}")
     messages.append(f"{{compatibility: '{level}'}}")
     return messages
+
+
+def _unreadable(call: Call, old: Version, fault: str) -> str:
+    description = (
+        f"Version {old.number} is invalid here or beyond a limit, so no schema can be compared with it. "
+        "To register this one unchecked, set the compatibility level of the subject to NONE"
+    )
+    message = f"errorType:'OLD_SCHEMA_INVALID', description:'{description}'"
+    # The fault may quote the stored text. That of a schema with references may also quote other subjects.
+    if call.rights.may(AclOperation.READ, old.subject) and not old.schema.references:
+        message += f", additionalInfo:'{fault}'"
+    return f"{{{message}}}"
 
 
 def _described(problems: list[Problem], summary: str) -> list[str]:

@@ -15,7 +15,7 @@ from raftkafka.registry.compatibility import violations
 from raftkafka.registry.deletion import check_unreferenced
 from raftkafka.registry.queries import formatted
 from raftkafka.registry.resolution import canonical, check_new, target
-from raftkafka.registry.search import search
+from raftkafka.registry.search import Search
 from raftkafka.registry.state import State
 from raftkafka.registry.values import LATEST, NUMBERS_END, Schema, Version, context_of, qualified
 from raftkafka.schemas.documents import SCHEMA, Json
@@ -46,8 +46,10 @@ async def lookup(state: State, call: Call) -> Json:
     def counts(version: Version) -> bool:
         return includes_deleted or not version.deleted
 
-    completed = _completed(state, subject, schema)
-    found = await search(state, call, subject, schema, completed, normalize=normalize, counts=counts)
+    variants = schema, _completed(state, subject, schema)
+    search = Search(state=state, call=call, subject=subject, variants=variants, normalize=normalize, counts=counts)
+    # A sink fails if it does not find the schema of a record, however old that is.
+    found = await search.result(is_exhaustive=True)
     if not isinstance(found, Version):
         raise RegistryError(Code.SCHEMA_NOT_FOUND, "Schema not found")
     call.is_lasting = _is_explicit(request)
@@ -122,7 +124,9 @@ async def add(state: State, call: Call, subject: str, request: Json, *, normaliz
         has_id = wanted_id < 0 or wanted_id == version.id
         return has_number and has_id and not version.deleted
 
-    found = await search(state, call, subject, schema, sent, normalize=normalize, counts=counts)
+    variants = schema, sent
+    search = Search(state=state, call=call, subject=subject, variants=variants, normalize=normalize, counts=counts)
+    found = await search.result(is_exhaustive=False)
     if isinstance(found, Version):
         return found
     schema = found

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from raftkafka.model.rights import AclOperation
 from raftkafka.model.slices import pause, sliced
 from raftkafka.registry.call import Call
+from raftkafka.registry.spellings import Reading
 from raftkafka.registry.state import State
 from raftkafka.registry.values import LATEST, Reference, Schema, Version, context_of, qualified
 from raftkafka.schemas.errors import InvalidSchemaError, LimitError
@@ -80,31 +81,47 @@ async def canonical(state: State, call: Call, subject: str, schema: Schema, *, n
     return replace(schema, text=text)
 
 
-async def spellings(state: State, call: Call, version: Version, *, normalize: bool) -> tuple[int, ...]:
-    """The `Schema.spelling` of each canonical form of a stored version; none if it does not parse here.
+async def keys_of(state: State, call: Call, subject: str, schema: Schema, *, normalize: bool) -> list[int]:
+    """The hashes that a pinned schema shares with its other spellings, the strictest first. Empty if it does not parse."""
+    context = context_of(subject)
+    references = frozenset(
+        (each.name, qualified(each.subject, context), each.version) for each in sliced(schema.references)
+    )
+    try:
+        digests = await call.ask("spellings", source(state, subject, schema), normalize)
+    except InvalidSchemaError:
+        return []
+    return [hash((schema.type, kind, digest, references)) for kind, digest in digests]
+
+
+async def reading(state: State, call: Call, version: Version) -> Reading:
+    """Parse a stored version, unless that has been done.
 
     Another registry may have written its text, in a different layout or dialect, or beyond this one's limits.
     """
-    if normalize in version.spellings:
-        return version.spellings[normalize]
+    known = state.spellings.get(version.subject, version.number)
+    if known is not None:
+        return known
     try:
-        whole = source(state, version.subject, version.schema)
-    except LimitError:
-        return version.spellings.setdefault(normalize, ())
-    except InvalidSchemaError:
-        return ()  # A missing reference is not remembered, because an import may still bring it.
+        schema = pinned(state, version.subject, version.schema)
+        whole = source(state, version.subject, schema)
+    except LimitError as error:
+        return state.note_reading(version, Reading(fault=str(error)))
+    except InvalidSchemaError as error:
+        return Reading(fault=str(error))  # A missing reference is not remembered, because an import may still bring it.
+    try:
+        await call.ask("text", whole, False)
+    except InvalidSchemaError as error:
+        return state.note_reading(version, Reading(fault=str(error)))
 
-    found = []
-    with suppress(InvalidSchemaError):
-        stored = await canonical(state, call, version.subject, version.schema, normalize=normalize)
-        found.append(stored.spelling)
-        if whole.imports:
-            # Generated Avro classes carry their schema with the referenced types inlined.
-            inlined = await call.ask("formatted", whole._replace(text=stored.text), "resolved")
-            if inlined:
-                found.append(replace(stored, text=inlined, references=()).spelling)
-    version.spellings[normalize] = tuple(found)
-    return version.spellings[normalize]
+    keys = await keys_of(state, call, version.subject, schema, normalize=True)
+    if whole.imports:
+        # Generated Avro classes carry their schema with the referenced types inlined.
+        with suppress(InvalidSchemaError):
+            if text := await call.ask("formatted", whole, "resolved"):
+                inlined = replace(schema, text=text, references=())
+                keys += await keys_of(state, call, version.subject, inlined, normalize=True)
+    return state.note_reading(version, Reading(keys=tuple(keys)))
 
 
 async def check_new(state: State, call: Call, subject: str, schema: Schema) -> None:
@@ -114,7 +131,7 @@ async def check_new(state: State, call: Call, subject: str, schema: Schema) -> N
         return
     earlier = []
     latest = state.get(subject, LATEST)
-    if latest and latest.schema.type == schema.type and await spellings(state, call, latest, normalize=False):
+    if latest and latest.schema.type == schema.type and (await reading(state, call, latest)).fault is None:
         earlier.append(source(state, subject, latest.schema))
     await call.ask("check_new", source(state, subject, schema), wanted is True, *earlier)
 

@@ -1,70 +1,128 @@
-"""Finds the version of a subject that has a given schema. Layer 4."""
+"""Finds the version of a subject that has a given schema, in any spelling. Layer 4.
+
+Java parses a schema and prints it again before it looks it up, so equal schemas can have different texts. Among several
+equal versions, one with the text that was sent is preferred, then one with its canonical text, and then the newest.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
+from raftkafka.model.frozen import frozen
 from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.registry.call import Call
 from raftkafka.registry.contracts import matches, unnumbered
-from raftkafka.registry.resolution import canonical, pinned, spellings
+from raftkafka.registry.resolution import canonical, keys_of, pinned, reading, source
 from raftkafka.registry.state import State
 from raftkafka.registry.values import Schema, Version
+from raftkafka.schemas.errors import InvalidSchemaError, LimitError
 
-RESPELLED_MAX: Final = 500
-"""So many of a subject's newest versions are parsed, once each, to find a schema that is stored in another layout."""
+RESPELLED_MAX: Final = 1_000
+"""So many of a subject's newest versions are parsed, once each, before a schema counts as new."""
 
 
-async def search(
-    state: State, call: Call, subject: str, *variants: Schema, normalize: bool, counts: Callable[[Version], bool]
-) -> Version | Schema:
-    """The newest version that `counts` and matches a variant, or else the first variant as it would be stored.
+@frozen
+class Search:
+    """A search among the versions of one subject."""
 
-    The variants differ only in metadata and rules, and an earlier one is preferred. The cheapest search comes first.
-    """
+    state: State
+    call: Call
+    subject: str
+    variants: Sequence[Schema]
+    """They differ only in metadata and rules, and an earlier one is preferred."""
+    normalize: bool
+    counts: Callable[[Version], bool]
 
-    def indexed(sent: Schema) -> Version | None:
-        """The version that is stored with exactly this text and these references."""
-        for variant in variants:
+    async def result(self, *, is_exhaustive: bool) -> Version | Schema:
+        """The version that counts and matches a variant, or else the first variant as it would be stored.
+
+        The cheapest search comes first. An exhaustive one goes on beyond `RESPELLED_MAX` if it has found nothing.
+        """
+        sent = pinned(self.state, self.subject, self.variants[0])
+        # A text that is sent as it is stored needs no parser.
+        exact = self._with_text(sent)
+        if exact is not None and not self.normalize:
+            return exact
+
+        try:
+            stored = await canonical(self.state, self.call, self.subject, sent, normalize=self.normalize)
+        except InvalidSchemaError as error:
+            # A stored schema may not parse here, or have no normal form.
+            found = exact
+            if found is None and self.normalize and not isinstance(error, LimitError):
+                found = await self._respelled(sent, sent, is_exhaustive=is_exhaustive)
+            if found is None:
+                raise
+            return found
+        found = self._with_text(stored) or exact or await self._respelled(sent, stored, is_exhaustive=is_exhaustive)
+        return found or stored
+
+    def _with_text(self, sent: Schema) -> Version | None:
+        """The newest version that is stored with exactly this text and these references."""
+        for variant in self.variants:
             guid = unnumbered(replace(variant, text=sent.text, references=sent.references)).guid
-            candidates = list(state.indexed("alike", subject, guid))
+            candidates = list(self.state.indexed("alike", self.subject, guid))
             for each in sliced(reversed(candidates)):
-                if counts(each) and each.schema.spelling == sent.spelling and matches(variant, each.schema):
+                if self.counts(each) and each.schema.spelling == sent.spelling and matches(variant, each.schema):
                     return each
         return None
 
-    # A text that is sent as it is stored needs no parser.
-    if not normalize:
-        found = indexed(pinned(state, subject, variants[0]))
-        if found is not None:
-            return found
+    async def _respelled(self, sent: Schema, stored: Schema, *, is_exhaustive: bool) -> Version | None:
+        """A version with the same meaning, or else the one that an earlier release has made of this text."""
+        if not self.state.count(self.subject):
+            return None
+        keys = await keys_of(self.state, self.call, self.subject, sent, normalize=self.normalize)
+        if self._has_unparsed():
+            for each in sliced_sparsely(self.state.versions(self.subject, deleted=True, last=RESPELLED_MAX)):
+                if self._is_unparsed(each) and each.schema.type == sent.type and self.counts(each):
+                    await reading(self.state, self.call, each)
 
-    sent = await canonical(state, call, subject, variants[0], normalize=normalize)
-    found = indexed(sent)
-    if found is not None:
-        return found
+        alike = self._with_keys(keys)
+        former = await self._former(sent, stored) if len(alike) != 1 else None
+        if former is not None and (not alike or former in alike):
+            return former
+        if not alike and keys and is_exhaustive:
+            alike = await self._among_older(keys)
+        return next(iter(alike), None)
 
-    respelled = await _respelled(state, call, subject, sent, normalize=normalize, counts=counts)
-    for variant in variants:
-        for each in sliced(respelled):
-            if matches(variant, each.schema):
-                return each
-    return sent
+    async def _former(self, sent: Schema, stored: Schema) -> Version | None:
+        texts = []
+        with suppress(InvalidSchemaError):
+            texts = await self.call.ask("earlier_texts", source(self.state, self.subject, sent), self.normalize)
+        found = (self._with_text(replace(stored, text=each)) for each in texts)
+        return next(filter(None, found), None)
 
+    async def _among_older(self, keys: Sequence[int]) -> list[Version]:
+        """Parse the remaining versions, newest first, until one matches."""
+        if not self._has_unparsed():
+            return []
+        for each in sliced_sparsely(self.state.versions(self.subject, deleted=True)[::-1]):
+            if self._is_unparsed(each):
+                await reading(self.state, self.call, each)
+                if alike := self._with_keys(keys):
+                    return alike
+        return self._with_keys(keys)  # Another request may have parsed the match.
 
-async def _respelled(
-    state: State, call: Call, subject: str, sent: Schema, *, normalize: bool, counts: Callable[[Version], bool]
-) -> list[Version]:
-    """The versions whose canonical form is `sent`, however they are stored. The newest comes first."""
-    spelling = sent.spelling
-    found = []
-    newest_first = state.versions(subject, deleted=True, last=RESPELLED_MAX)[::-1]
-    for each in sliced_sparsely(newest_first):
-        known = each.spellings.get(normalize)
-        if known is None and each.schema.type == sent.type and counts(each):
-            known = await spellings(state, call, each, normalize=normalize)
-        if known and spelling in known and counts(each):
-            found.append(each)
-    return found
+    def _with_keys(self, keys: Sequence[int]) -> list[Version]:
+        """The parsed versions that have one of the keys, the best first."""
+        numbers = dict.fromkeys(number for key in keys for number in self.state.spellings.numbers(self.subject, key))
+        found = {}
+        for variant in self.variants:
+            for number in sliced(numbers):
+                # A version may be replaced during a pause.
+                known = self.state.spellings.get(self.subject, number)
+                if known is None or set(known.keys).isdisjoint(keys):
+                    continue
+                each = self.state.version(self.subject, number, deleted=True)
+                if self.counts(each) and matches(variant, each.schema):
+                    found[number] = each
+        return list(found.values())
+
+    def _has_unparsed(self) -> bool:
+        return self.state.spellings.count(self.subject) < self.state.count(self.subject)
+
+    def _is_unparsed(self, version: Version) -> bool:
+        return self.state.spellings.get(self.subject, version.number) is None

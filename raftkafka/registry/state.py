@@ -15,6 +15,7 @@ from typing import Any, Final
 from raftkafka.model.slices import pause, sliced
 from raftkafka.registry.contracts import unnumbered
 from raftkafka.registry.records import ASSOCIATION_KEY, Record, version_in
+from raftkafka.registry.spellings import Reading, Spellings
 from raftkafka.registry.values import ALL_CONTEXTS, LATEST, NUMBERS_END, Version, context_of, qualified
 from raftkafka.schemas.documents import Json
 from raftkafka.schemas.errors import Code, RegistryError
@@ -40,6 +41,8 @@ class State:
         """The link that mirrors `_schemas`, and so makes the registry read-only."""
         self.applied = 0
         """The number of applied records. It tells a handler whether the state has changed during a pause."""
+        self.spellings = Spellings()
+        """Only versions that are stored have a reading there. `note_reading` adds one."""
         self._stored: list[Version] = []
         """Ordered by subject and number, like `_active`, which lacks the soft-deleted versions."""
         self._active: list[Version] = []
@@ -93,6 +96,11 @@ class State:
         span = _span(rows, subject)
         return rows[max(span.start, span.stop - last) : span.stop]
 
+    def count(self, subject: str) -> int:
+        """The number of a subject's versions, with the soft-deleted ones."""
+        span = _span(self._stored, subject)
+        return int(span.stop - span.start)
+
     def existing(self, subject: str, *, deleted: bool = False, last: int = NUMBERS_END) -> list[Version]:
         """Like `versions`, but a subject without versions is an error."""
         found = self.versions(subject, deleted=deleted, last=last)
@@ -133,6 +141,13 @@ class State:
             yield self.version(*identity, deleted=True)
             pause()
 
+    def note_reading(self, version: Version, reading: Reading) -> Reading:
+        """Remember and return the reading. It is dropped if the version was replaced while it was parsed."""
+        current = self.get(version.subject, version.number, deleted=True)
+        if current is not None and current.schema == version.schema:
+            self.spellings.put(version.subject, version.number, reading)
+        return reading
+
     def referrers(self, target: Version, *, deleted: bool = False) -> Iterator[Version]:
         """The versions that refer directly to `target`. `deleted` includes soft-deleted versions. May pause."""
         found = self.indexed("reference", target.subject, target.number)
@@ -171,6 +186,8 @@ class State:
         if old and new and old.has_old_key:
             new = replace(new, has_old_key=True)
         self._reindex((subject, number), _keys(old), _keys(new))
+        if old and not (new and new.schema == old.schema):
+            self.spellings.forget(subject, number)
 
         rows = [] if new is None else [new]
         active_rows = [each for each in rows if not each.deleted]

@@ -8,7 +8,7 @@ from __future__ import annotations
 import hashlib
 import re
 import uuid
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Final
 
 from raftkafka.model.slices import pause, sliced, sliced_sparsely
@@ -121,8 +121,6 @@ class Version:
     """Soft-deleted: hidden from its subject, but still served by id."""
     has_old_key: bool = False
     """A record of it has a key with magic 0, which compaction does not match with today's key."""
-    spellings: dict[bool, tuple[int, ...]] = field(default_factory=dict, compare=False)
-    """The cache of `resolution.spellings`."""
 
     def to_json(self) -> Json:
         document = {

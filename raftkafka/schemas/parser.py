@@ -61,6 +61,7 @@ async def _digest(request: bytes) -> bytes:
 
 
 def _size_of(answer: Any) -> int:
-    """An estimate of the memory of an answer, which is one value or a list of rows of texts."""
-    texts = [text for row in answer for text in row] if isinstance(answer, list) else [answer]
-    return 2 * sum(map(sys.getsizeof, texts))
+    """An estimate of the memory of an answer, which is one value or a list of answers."""
+    if isinstance(answer, list):
+        return sum(map(_size_of, answer))
+    return 2 * sys.getsizeof(answer)

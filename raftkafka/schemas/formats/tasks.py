@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
+from hashlib import sha256
 from typing import Any
 
+from raftkafka.schemas.errors import InvalidSchemaError
 from raftkafka.schemas.formats import Parsed, Problem, parse
 
 
@@ -18,8 +21,18 @@ def text(source: Sequence[Any], normalize: bool) -> str:
     return parsed(source).text(normalize=normalize)
 
 
-def meaning(source: Sequence[Any]) -> str:
-    return parsed(source).meaning()
+def spellings(source: Sequence[Any], normalize: bool) -> list[tuple[str, str]]:
+    """Digests that are equal for equal schemas, each with its kind. The strictest kind comes first."""
+    schema = parsed(source)
+    stored = schema.text(normalize=False)
+    texts = {"text": stored, "meaning": schema.meaning()}
+    if normalize:
+        # A valid schema may have no normal form, for example because of a wrong default in Avro.
+        with suppress(InvalidSchemaError):
+            schema_type, _, imports = source
+            normal = schema.text(normalize=True)
+            texts["normal"] = texts["meaning"] if normal == stored else parsed((schema_type, normal, imports)).meaning()
+    return [(kind, sha256(each.encode(errors="surrogatepass")).hexdigest()) for kind, each in texts.items()]
 
 
 def earlier_texts(source: Sequence[Any], normalize: bool) -> tuple[str, ...]:

@@ -61,12 +61,18 @@ async def test_concurrent_registrations_get_distinct_ids_and_versions(running, s
         assert await client.get_versions(subject) == [1, 2, 3, 4, 5]
 
 
-def test_normalizing_ignores_the_order_of_keys(client, subject):
+def test_the_order_of_keys_does_not_matter(client, subject):
     one, other = Schema('{"type":"string","title":"t"}', "JSON"), Schema('{"title":"t","type":"string"}', "JSON")
     schema_id = client.register_schema(subject, one)
-    with refused(40403):
-        client.lookup_schema(subject, other)
+    assert client.lookup_schema(subject, other).schema_id == schema_id
+    client.clear_caches()
     assert client.register_schema(subject, other, normalize_schemas=True) == schema_id
+
+
+def test_head_has_the_status_and_headers_of_get(http):
+    for path in ("/schemas/types", "/schemas/ids/0"):
+        head, get = http.head(path), http.get(path)
+        assert (head.status_code, head.headers, head.content) == (get.status_code, get.headers, b"")
 
 
 def test_a_version_is_deleted_in_two_steps(client, subject):

@@ -46,7 +46,13 @@ class Parser:
             raise InvalidSchemaError("it is empty")
         return source.text.replace(" ", "")
 
-    async def check_new(self, source, defaults):
+    async def spellings(self, source, normalize):
+        return [("text", source.text.replace(" ", ""))]
+
+    async def earlier_texts(self, source, normalize):
+        return []
+
+    async def check_new(self, source, defaults, *earlier):
         pass
 
     async def formatted(self, source, form):
@@ -331,6 +337,7 @@ def test_malformed_records_leave_the_indexes_whole(registry):
     assert not registry.state._index
 
 
+@pytest.mark.long
 async def test_a_large_subject_is_parsed_once_and_only_in_part(registry):
     for number in range(1, RESPELLED_MAX + 101):
         registry.store("a", number, number, f'"v {number}"')
