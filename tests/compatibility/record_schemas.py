@@ -1,0 +1,129 @@
+"""Registers schemas and encodes records with the code that runs this module, and prints what that has stored.
+
+Release 0.4.0 has printed `recorded_schemas.json`. This module must keep running with the code of that release.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from types import SimpleNamespace
+from typing import Any, Final
+
+from raftkafka.model.api.registry import AskRegistry
+from raftkafka.registry import records
+from raftkafka.registry.decision import decide
+from raftkafka.registry.resolution import source
+from raftkafka.registry.state import State
+from raftkafka.schemas.documents import compact
+from raftkafka.schemas.formats import load, parse
+
+_ALL_RIGHTS: Final = SimpleNamespace(may=lambda *_: True, admits=lambda *_: True, user="ann")
+_PROTO3: Final = 'syntax = "proto3"; package shop; '
+_ENTRY: Final = "message LabelsEntry { option map_entry = true; string key = 1; string value = 2; }"
+_EVENTS: Final = "message Paid { int64 paid = 1; } message Refunded { int64 refunded = 1; }"
+_ORDERS: Final = (
+    ("Order", '{"labels": {"a": "b"}}'),
+    ("Order.Paid", '{"paid": 5}'),
+    ("Order.Refunded", '{"refunded": 7}'),
+)
+_PROTOBUF: Final = {
+    "map": (f"message Order {{ map<string, string> labels = 1; {_EVENTS} }}", _ORDERS),
+    "entry-first": (f"message Order {{ repeated LabelsEntry labels = 1; {_ENTRY} {_EVENTS} }}", _ORDERS),
+    "entry-last": (f"message Order {{ repeated LabelsEntry labels = 1; {_EVENTS} {_ENTRY} }}", _ORDERS),
+    "oneof": (
+        "message Pay { oneof how { string card = 3; string iban = 2; } optional int64 cents = 1; } // a comment",
+        [("Pay", '{"iban": "x", "cents": 3}')],
+    ),
+}
+_AVRO: Final = {
+    "attributes": (
+        """{"type": "record", "name": "shop.Basket", "doc": null, "aliases": [], "owner": "me", "fields": [
+            {"name": "items", "type": {"type": "array", "items": {"type": "string", "doc": "x"}, "name": "item"}},
+            {"name": "weight", "type": "double", "default": "0.0", "order": "ascending", "aliases": []}]}""",
+        '{"items": ["a"], "weight": 1.5}',
+    ),
+    "union": (
+        """{"type": "record", "name": "Price", "aliases": ["Old"], "fields": [{"name": "amount", "default": null,
+            "type": ["null", {"type": "bytes", "logicalType": "decimal", "precision": 6, "scale": 2, "size": 8}]}]}""",
+        '{"amount": 19.99}',
+    ),
+}
+_JSON: Final = {
+    "numbers": ('{"type": "number", "title": "gr\\u00fcn \\/", "minimum": 0.10, "maximum": 1E2}', "19.99"),
+    "rounded": ('{"type": "number", "maximum": 99999999999999999.99}', "5"),
+    "dangling": ('{"properties": {"a": {}}, "if": {"required": ["b"]}, "then": {"$ref": "#/nowhere"}}', '{"a": 1}'),
+}
+
+
+class Registry:
+    """The handlers and the formats in this process, with the records of `_schemas` as text."""
+
+    def __init__(self, log: list[list[str]]) -> None:
+        self.state = State()
+        self.log: list[list[str]] = []
+        for key, value in log:
+            self._append(key, value)
+
+    async def post(self, target: str, body: Any) -> Any:
+        async def ask(task: str, *arguments: Any) -> Any:
+            return getattr(load("tasks"), task)(*arguments)
+
+        request = AskRegistry(method="POST", target=target, body=json.dumps(body).encode())
+        decision = await decide(self.state, ask, request, _ALL_RIGHTS)
+        for key, value in decision.records:
+            self._append(compact(key), compact(value))
+        return json.loads(decision.body)
+
+    def source(self, subject: str) -> Any:
+        return source(self.state, subject, self.state.version(subject, 1).schema)
+
+    def decoded(self, subject: str, body: bytes) -> str:
+        [found] = load("records").read(self.source(subject), [body])
+        assert not isinstance(found, str), found
+        return found[1]
+
+    def _append(self, key: str, value: str) -> None:
+        self.log.append([key, value])
+        self.state.apply(records.decode(key.encode(), value.encode()))
+
+
+def _requests() -> dict[str, tuple[dict[str, Any], Any]]:
+    """By subject, the request, and the message and the JSON of each record."""
+    found = {}
+    for kind, schemas in (("AVRO", _AVRO), ("JSON", _JSON)):
+        for name, (text, value) in schemas.items():
+            found[f"{kind.lower()}-{name}"] = {"schemaType": kind, "schema": text}, [(None, value)]
+    for name, (text, values) in _PROTOBUF.items():
+        descriptor = parse("PROTOBUF", _PROTO3 + text).formatted("serialized")
+        found[f"protobuf-{name}-text"] = {"schemaType": "PROTOBUF", "schema": _PROTO3 + text}, values
+        found[f"protobuf-{name}-descriptor"] = {"schemaType": "PROTOBUF", "schema": descriptor}, values
+    references = [{"name": "Price", "subject": "avro-union", "version": 1}]
+    text = '{"type": "array", "items": "Price", "name": "prices"}'
+    found["avro-reference"] = {"schema": text, "references": references}, [(None, '[{"amount": 1.50}]')]
+    return found
+
+
+async def _record() -> dict[str, Any]:
+    registry = Registry([])
+    schemas = []
+    for name, (request, values) in _requests().items():
+        for subject, query in ((name, ""), (f"{name}-normalized", "?normalize=true")):
+            if query and name == "avro-attributes":  # its default has no normal form
+                continue
+            answer = await registry.post(f"/subjects/{subject}/versions{query}", request)
+            written = []
+            for message, value in values:
+                [body] = load("records").write((registry.source(subject), message), [value.encode()])
+                written.append([body.hex(), registry.decoded(subject, body)])
+            schemas.append(
+                {"subject": subject, "query": query, "request": request, "id": answer["id"], "records": written}
+            )
+    return {"log": registry.log, "schemas": schemas}
+
+
+if __name__ == "__main__":
+    lists = [
+        f'"{name}": [\n' + ",\n".join(map(json.dumps, rows)) + "\n]" for name, rows in asyncio.run(_record()).items()
+    ]
+    print("{" + ",\n".join(lists) + "}")
