@@ -29,6 +29,8 @@ EXCLUSIVE: Final[Pairs] = {
     ],
     "rk group reset-offsets": [("--all-topics", "--topic"), ("--json", "--export")],
     "rk lint": [("--certs", "--trusted-network")],
+    "rk schema compatibility": [("--set", "--reset")],
+    "rk up": [("--no-schema-registry", "--schema-registry-port")],
 }
 """Options that ask for different things. The command is refused."""
 

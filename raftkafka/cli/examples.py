@@ -42,6 +42,12 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     "rk schema register": ("rk schema register orders-value order.proto --reference money.proto=money/1",),
     "rk schema check": ("rk schema check orders-value order.avsc",),
     "rk schema delete": ("rk schema delete orders-value/2", "rk schema delete orders-value --permanent"),
+    "rk schema compatibility": (
+        "rk schema compatibility orders-value",
+        "rk schema compatibility orders-value --set FULL",
+        "rk schema compatibility orders-value --reset",
+        "rk schema compatibility --set BACKWARD_TRANSITIVE",
+    ),
     "rk group delete": ("rk group delete billing",),
     "rk group delete-offsets": ("rk group delete-offsets billing --topic orders",),
     "rk group describe": ("rk group describe billing", "rk group describe billing --watch 2"),

@@ -12,12 +12,10 @@ import click
 from raftkafka.cli.options import Command, cluster_options
 from raftkafka.cli.output import as_json, line, say, table
 from raftkafka.cli.schema.documents import explained, path_of, request_of, split_version
+from raftkafka.cli.schema.levels import LEVELS, Call, config_path, read_level, reset_level
 from raftkafka.cli.schema_access import registry_of
 
 _PAGE: Final = 500
-
-Call = Callable[..., Awaitable[Any]]
-"""`RegistryClient.call`."""
 
 
 @click.group(no_args_is_help=True)
@@ -178,3 +176,38 @@ def delete(name: str, permanent: bool, yes: bool, json: bool, **where: Any) -> N
         as_json({"subject": subject, "deleted": [found] if version else found, "permanent": permanent})
     else:
         line(f"Deleted {f'version {found} of ' if version else ''}subject {subject}{' permanently' * permanent}.")
+
+
+@schema.command()
+@click.argument("subject", required=False)
+@click.option(
+    "--set",
+    "wanted",
+    metavar="LEVEL",
+    type=click.Choice(LEVELS, case_sensitive=False),
+    help="BACKWARD, FORWARD or FULL, each also with _TRANSITIVE, or NONE.",
+)
+@click.option("--reset", is_flag=True, help="Return SUBJECT to the global level.")
+@cluster_options
+def compatibility(subject: str | None, wanted: str | None, reset: bool, json: bool, **where: Any) -> None:
+    """Show or set the compatibility level of SUBJECT, or the global one."""
+    if reset and subject is None:
+        raise click.UsageError("--reset needs a SUBJECT")
+    path = config_path(subject)
+
+    async def work(call: Call) -> tuple[str, bool | None]:
+        if wanted is not None:
+            await call("PUT", path, {"compatibility": wanted})
+            return wanted, False
+        if reset and subject is not None:
+            await reset_level(call, subject)
+        level, is_inherited = await read_level(call, subject)
+        return level, reset or is_inherited
+
+    level, is_inherited = _ask(work, where)
+    if json:
+        as_json({"subject": subject, "compatibility": level, "inherited": is_inherited})
+    elif subject is None:
+        line(f"The global compatibility level is {level}.")
+    else:
+        line(f"Subject {subject} {'inherits' if is_inherited else 'has'} the compatibility level {level}.")

@@ -48,7 +48,11 @@ _PORT: Final = click.IntRange(1, 65_000)
 )
 @click.option("--secure", is_flag=True, help="Enable TLS, logins and ACLs; they stay on for this DATA_DIR.")
 @click.option("--load", metavar="FILE", type=click.Path(readable=False), help="Serve a file written by rk capture.")
-@click.option("--schema-registry", is_flag=True, help="Run the schema registry in every node.")
+@click.option(
+    "--schema-registry/--no-schema-registry",
+    default=None,
+    help="Run the schema registry in every node; it stays on for this DATA_DIR, with its port, until it is turned off.",
+)
 @click.option(
     "--schema-registry-port",
     metavar="N",
@@ -64,7 +68,7 @@ def up(
     http_port: int,
     secure: bool,
     load: str | None = None,
-    schema_registry: bool = False,
+    schema_registry: bool | None = None,
     schema_registry_port: int = 8081,
 ) -> int:
     """Run a cluster on loopback until Ctrl-C, a process per node.
@@ -73,7 +77,7 @@ def up(
     """
     from raftkafka.capture.file import read_capture
     from raftkafka.cli.up import secure as security
-    from raftkafka.cli.up.existing import cluster_directory, nodes_in, voters_in
+    from raftkafka.cli.up.existing import cluster_directory, nodes_in, registry_port_in, voters_in
     from raftkafka.cli.up.layout import consecutive_ports, plan, port_in_use, prepare, with_registry
     from raftkafka.cli.up.processes import Children
     from raftkafka.cli.up.status import StatusLine
@@ -91,7 +95,12 @@ def up(
     places = plan(directory, consecutive_ports(nodes, port, http_port))
     secure = secure or security.is_secured(directory)
     options = "--port and --http-port"
-    if schema_registry or was_typed("schema_registry_port"):
+    if was_typed("schema_registry_port"):
+        schema_registry = True
+    elif schema_registry is not False and (remembered := registry_port_in(directory)) is not None:
+        schema_registry = True
+        schema_registry_port = remembered
+    if schema_registry:
         from raftkafka.schemas.sandbox import require_libraries
 
         require_libraries()

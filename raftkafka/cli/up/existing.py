@@ -1,4 +1,4 @@
-"""Reads the node count and the voters from the data directory of an earlier `rk up`. Layer 5."""
+"""Reads the node count, the voters and the registry's port from the data directory of an earlier `rk up`. Layer 5."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 _VOTERS: Final = re.compile(r"^controller\.quorum\.voters=(.*)$", re.MULTILINE)
+_REGISTRY: Final = re.compile(r"^schema\.registry\.listener=.*:(\d+)$", re.MULTILINE)
 
 
 def cluster_directory(data_dir: Path, nodes: int) -> Path:
@@ -25,6 +26,13 @@ def voters_in(directory: Path) -> frozenset[int]:
     """The voter ids from the settings of node 1. A single node lists no voters and is the only one."""
     found = _VOTERS.search(_properties(directory, 1).read_text(encoding="utf-8"))
     return frozenset([1] if found is None else [int(each.partition("@")[0]) for each in found[1].split(",")])
+
+
+def registry_port_in(directory: Path) -> int | None:
+    """The port of the schema registry in the settings of node 1. None if it has run without one, or has never run."""
+    path = _properties(directory, 1)
+    found = _REGISTRY.search(path.read_text(encoding="utf-8")) if path.exists() else None
+    return None if found is None else int(found[1])
 
 
 def _properties(directory: Path, node_id: int) -> Path:

@@ -56,7 +56,7 @@ def test_a_second_value_is_kept_or_refused(path):
 def test_the_tables_name_options_that_exist():
     for prefix, pairs in [*EXCLUSIVE.items(), *NEEDLESS.items()]:
         meant = [command for path, command in COMMANDS.items() if " ".join(("rk", *path)).startswith(prefix)]
-        names = {name for command in meant for each in command.params for name in each.opts}
+        names = {name for command in meant for each in command.params for name in each.opts + each.secondary_opts}
         assert {word.partition("=")[0] for pair in pairs for word in pair} <= names
 
 
@@ -77,6 +77,8 @@ def test_the_tables_name_options_that_exist():
         ("lint node --fix --certs c --trusted-network", "choose one"),
         ("group reset-offsets g --topic t --all-topics --to-latest", "choose one"),
         ("group reset-offsets g --topic t --to-latest --json --export", "choose one"),
+        ("schema compatibility s --set NONE --reset", "choose one"),
+        ("up --no-schema-registry --schema-registry-port 8081", "choose one"),
         ("consume t --json --format offset", "choose one"),
         ("consume t --template x --format value", "choose one"),
         ("user list --server-properties node --command-config node", "choose one"),
