@@ -34,3 +34,19 @@ class Registry(Protocol):
     async def answer(self, request: AskRegistry, rights: SubjectRights) -> AskRegistryResponse:
         """A refused request gets a status and a body like any other."""
         ...
+
+
+class SchemaCheck(Protocol):
+    """Finds the schemas of another cluster's `_schemas` that this node cannot parse. It serves one check of a link."""
+
+    def add(self, offset: int, key: bytes | None, value: bytes | None) -> None:
+        """Take the next record. Raises ApiError if the records are too large to keep. May pause."""
+        ...
+
+    async def parse(self) -> None:
+        """Parse the schemas, after the last record. It may be cancelled at any time."""
+        ...
+
+    def findings(self, most: int) -> list[str]:
+        """At most `most` sentences: what `parse` has found so far, and what it has left out."""
+        ...

@@ -16,6 +16,7 @@ from raftkafka.model.api import Response
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import TopicId
 from raftkafka.ports.peer import Peers
+from raftkafka.ports.registry import SchemaCheck
 from raftkafka.ports.source import Sources
 
 Plan = Callable[[Image], Iterable[Command]]
@@ -34,6 +35,7 @@ class ControllerContext:
     new_topic_id: Callable[[], TopicId]
     random: Random
     disks: DiskWatch
+    new_schema_check: Callable[[], SchemaCheck]
 
     async def commit(self, plan: Plan) -> None:
         """Commit the commands that `plan` derives from the image at their turn. Raises ApiError."""

@@ -79,8 +79,8 @@ class SourceAccess:
 class LinkFinding:
     """Something that cannot move, in one sentence. A finding with an `error_code` prevents the creation of the link.
 
-    `kind` is one of connection, topic, group, rights, config, format, acls, quotas, users, limits, replicas, room and
-    promotion.
+    `kind` is one of connection, topic, group, rights, config, format, acls, quotas, users, limits, replicas, room,
+    schemas and promotion.
     """
 
     kind: str

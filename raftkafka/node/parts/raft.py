@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Final
 
 from raftkafka.adapters.peers.pool import NodePeers
@@ -22,6 +23,7 @@ from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.node.parts.controller import build_controller
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.security import CONTROLLER, Security
+from raftkafka.ports.registry import SchemaCheck
 from raftkafka.ports.source import Sources
 from raftkafka.wire.native import envelope
 
@@ -105,6 +107,7 @@ def build_raft(
         new_topic_id=lambda: TopicId(given.new_id()),
         random=random,
         disks=disks,
+        new_schema_check=partial(_schema_check, {}),
     )
     links = Links(context)
     controller = build_controller(
@@ -125,6 +128,13 @@ def build_raft(
     controller.add(links)
     channel = ControllerChannel(consensus=consensus, controller=controller, peers=peers, envelopes=envelope)
     return Raft(consensus=consensus, peers=peers, controller=controller, channel=channel, links=links, context=context)
+
+
+def _schema_check(verdicts: dict[int, str]) -> SchemaCheck:
+    """Few nodes ever check a link that brings a registry, so its modules load here."""
+    from raftkafka.registry.schema_check import SourceSchemas
+
+    return SourceSchemas(verdicts)
 
 
 def _guard(given: Given, security: Security) -> Guard | None:

@@ -156,6 +156,7 @@ class Followed(Cluster):
             new_topic_id=lambda: random.randbytes(16),
             random=random,
             disks=SimpleNamespace(glance=AsyncMock(), shares=dict),
+            new_schema_check=Mock(),
         )
 
     async def follow(self, seconds: float = 10.0, **changes) -> None:

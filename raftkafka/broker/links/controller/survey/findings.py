@@ -11,6 +11,8 @@ from raftkafka.model.errors import ApiError, ErrorCode
 NAMES_SHOWN: Final = 20
 SENTENCES_MAX: Final = 100
 """Of the warnings of one kind. A sentence may have a value in it that differs for each topic."""
+SCHEMAS_MAX: Final = 1_000
+"""The limit for the kind `schemas`, in which each schema has a sentence."""
 
 _ORDER: Final = ("connection", "topic", "rights", "promotion", "group", "config")
 
@@ -29,7 +31,8 @@ class Findings:
         """`subject` is a noun with a name, such as `topic="orders"`. A `code` prevents the link."""
         noun, name = next(iter(subject.items()), ("", ""))
         sentences = self._found.setdefault(kind, {})
-        if not code and len(sentences) >= SENTENCES_MAX and (text, code, noun) not in sentences:
+        most = SCHEMAS_MAX if kind == "schemas" else SENTENCES_MAX
+        if not code and len(sentences) >= most and (text, code, noun) not in sentences:
             text = "more findings of this kind are not shown"
             noun = ""
         sentences.setdefault((text, code, noun), set()).add(name)

@@ -24,16 +24,18 @@ from raftkafka.broker.links.controller.survey import (
     topics,
 )
 from raftkafka.broker.links.controller.survey.findings import Findings
+from raftkafka.broker.links.controller.survey.schemas import Schemas
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.api.links import CheckLinkResponse
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.topics import SCHEMAS_TOPIC
 from raftkafka.ports.source import SourceCluster, SourceTopic
 
 STEPS_S: Final = 18.0
 """Optional steps end this long after the survey has begun, which is before the request gives up."""
 LONG_S: Final = 13.0
-"""A check waits this long for the groups. A promotion that has to read them twice at that pace cannot end."""
+"""A check waits this long for the groups and the schemas. A promotion that reads the groups twice at that pace cannot end."""
 USUAL_S: Final = 6.0
 SHORT_S: Final = 3.0
 """For a step that concerns nothing that moves."""
@@ -76,7 +78,7 @@ class Survey:
         group_count = 0
         await asyncio.gather(*[self._try_broker(cluster, each) for each in sorted(cluster.brokers)])
         if not self._found:
-            group_count = await self._examine(cluster, selected, groups_s=LONG_S if existing is None else USUAL_S)
+            group_count = await self._examine(cluster, selected, long_s=LONG_S if existing is None else USUAL_S)
         await in_slices(promotion.examine_link, self._found, self._controller)
         if running is not None:
             await in_slices(promotion.examine_standstills, self._found, running)
@@ -96,7 +98,7 @@ class Survey:
             text = f"broker {node_id} of the source advertises {host}:{port}, which this cluster cannot use: {error.message}"
             self._found.note("connection", text, error.code)
 
-    async def _examine(self, cluster: SourceCluster, selected: list[SourceTopic], *, groups_s: float) -> int:
+    async def _examine(self, cluster: SourceCluster, selected: list[SourceTopic], *, long_s: float) -> int:
         """Run the required steps beside the optional ones. Returns the number of groups with offsets in the selected topics."""
         found = self._found
         controller = self._controller
@@ -106,12 +108,13 @@ class Survey:
         first = min(cluster.brokers)
         optional = asyncio.gather(
             self._optional_step(brokers, LONG_S, partial(self._timed, partial(configs.read, names))),
-            self._examine_groups(brokers, groups_s),
+            self._examine_groups(brokers, long_s),
             self._optional_step(brokers, USUAL_S, partial(self._timed, lambda own: own.acls_and_quotas.findings())),
             self._optional_step(brokers, USUAL_S, acls_and_quotas.read_users),
             # Only a broker itself describes its configs.
             self._optional_step([cluster.brokers[first]], SHORT_S, partial(limits.read, first)),
             self._optional_step(brokers, SHORT_S, disk_space.read),
+            self._examine_schemas(brokers, long_s, names),
         )
         try:
             await self._required_steps(cluster, selected)
@@ -120,7 +123,7 @@ class Survey:
             await asyncio.gather(optional, return_exceptions=True)
             raise
 
-        of_topics, (reading, seconds, round_trip_s), of_acls, users, settings, sizes = await optional
+        of_topics, (reading, seconds, round_trip_s), of_acls, users, settings, sizes, _ = await optional
         tiered = await in_slices(configs.examine, found, context, selected, of_topics)
         if not isinstance(sizes, ApiError):
             # A tiered topic frees its local segments when a disk fills.
@@ -149,6 +152,13 @@ class Survey:
             of_groups = dict.fromkeys(names, read) if isinstance(read, ApiError) else read
             await in_slices(groups.examine_configs, found, controller.context, of_groups)
         return timed
+
+    async def _examine_schemas(
+        self, brokers: Collection[tuple[str, int]], seconds: float, selected: Collection[str]
+    ) -> None:
+        if SCHEMAS_TOPIC in selected:
+            schemas = Schemas(self._controller.context.new_schema_check())
+            schemas.report(self._found, await self._optional_step(brokers, seconds, schemas.examine))
 
     async def _required_steps(self, cluster: SourceCluster, selected: list[SourceTopic]) -> None:
         found = self._found
