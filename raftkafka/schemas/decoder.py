@@ -8,7 +8,7 @@ from asyncio.tasks import sleep
 from bisect import bisect, insort
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from typing import Final, Literal, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 from urllib.parse import quote
 from uuid import UUID
 
@@ -51,7 +51,11 @@ class Decoded:
     """What a person reads: JSON without needless escapes, unless the format is `text`. None for `bytes`."""
     schema_id: int | None = None
     problem: str | None = None
-    """Why the schema could not be applied. Bytes that name no schema have no problem."""
+    """Why the schema could not be applied, or why `text` may not be what was sent. Bytes that name no schema have none."""
+    message: str | None = None
+    """The full name of a Protobuf record's message, if its schema has several."""
+    needs_message: bool = False
+    """Whether an encoder would take `text` alone for another message."""
 
 
 @frozen
@@ -134,8 +138,7 @@ class Decoder:
             if isinstance(outcome, str):
                 results.append(_failed(outcome, schema_id, is_guess=is_guess))
             else:
-                form, text = outcome
-                results.append(Decoded(format=form, text=text, schema_id=schema_id))
+                results.append(_decoded(outcome, schema_id))
         return results
 
     async def _without_schema(self, body: bytes, reason: str, schema_id: int | None, *, is_guess: bool) -> Decoded:
@@ -209,6 +212,17 @@ class Decoder:
 def _plain(content: bytes) -> Decoded:
     form, text = plain(content)
     return Decoded(format=form, text=text)
+
+
+def _decoded(outcome: Sequence[Any], schema_id: int | None) -> Decoded:
+    """`outcome` has the first two fields of a `records.Reading`, or all of them."""
+    form, text, *more = outcome
+    if not more:
+        return Decoded(format=form, text=text, schema_id=schema_id)
+    message, needs_message, doubt = more
+    return Decoded(
+        format=form, text=text, schema_id=schema_id, problem=doubt, message=message, needs_message=needs_message
+    )
 
 
 def _failed(reason: str, schema_id: int | None, *, is_guess: bool) -> Decoded:

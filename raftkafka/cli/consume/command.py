@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +11,7 @@ import click
 
 from raftkafka.cli.consume.times import Time
 from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, cluster_options
+from raftkafka.cli.output import say
 from raftkafka.cli.schema_access import registry_of
 
 
@@ -119,7 +120,8 @@ def consume(
         from raftkafka.schemas.decoder import Decoder
 
         async with registry_of(bootstrap_server, timeout_ms) as tools:
-            reading.decoded = partial(decoded_lines, Decoder(*tools), form)
+            # Each warning appears once.
+            reading.decoded = partial(decoded_lines, Decoder(*tools), form, warn=cache(say))
             await reading.to(output)
 
     try:

@@ -4,21 +4,33 @@ from __future__ import annotations
 
 import re
 from base64 import b64encode
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from raftkafka.cli.consume.formats import FORMS, Form, MarkedRecord, document, json_line
 from raftkafka.cli.json_text import json_text
+from raftkafka.cli.output import say
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.escaping import printable, without_controls
 from raftkafka.record.iterate import Record
 from raftkafka.schemas.decoder import Decoded, DecodedRecord, Decoder
+from raftkafka.schemas.naming import with_message
 
 
 async def decoded_lines(
-    decoder: Decoder, form: Form, partition: TopicPartition, records: Sequence[Record]
+    decoder: Decoder,
+    form: Form,
+    partition: TopicPartition,
+    records: Sequence[Record],
+    warn: Callable[[str], None] = say,
 ) -> list[bytes]:
-    pairs = zip(records, await decoder.decode(partition.topic, records), strict=True)
+    """The output of each record. `warn` gets the problem of each part that is shown despite one."""
+    found = await decoder.decode(partition.topic, records)
+    for record in found:
+        for part in (record.key, record.value):
+            if part is not None and part.text is not None and part.problem is not None:
+                warn(part.problem)
+    pairs = zip(records, found, strict=True)
     return [_document(partition, *each) if form is json_line else _line(form, partition, *each) for each in pairs]
 
 
@@ -43,7 +55,11 @@ def _shown(raw: bytes | None, found: Decoded | None) -> bytes:
         return (
             f"[base64 {b64encode(raw).decode()}: {printable(found.problem or 'not text, and no schema id')}]".encode()
         )
-    return (without_controls(found.text) if found.format == "text" else _one_line(found.text)).encode()
+    if found.format == "text":
+        return without_controls(found.text).encode()
+    if found.needs_message and found.message is not None:
+        return _one_line(with_message(found.text, found.message)).encode()
+    return _one_line(found.text).encode()
 
 
 def _document(partition: TopicPartition, record: Record, found: DecodedRecord) -> bytes:
@@ -58,7 +74,12 @@ def _object(fields: dict[str, Any], **parts: Decoded | None) -> str:
     inserted = ""
     for name, found in parts.items():
         if found is not None:
-            facts = {"format": found.format, "schema_id": found.schema_id, "problem": found.problem}
+            facts = {
+                "format": found.format,
+                "schema_id": found.schema_id,
+                "message": found.message,
+                "problem": found.problem,
+            }
             fields |= {f"{name}_{fact}": value for fact, value in facts.items() if value is not None}
             if found.text is not None:
                 inserted += (

@@ -15,12 +15,16 @@ from typing import TYPE_CHECKING, Any
 from raftkafka.client.types import Headers
 
 if TYPE_CHECKING:
-    from raftkafka.schemas.encoder import Encoder
+    from raftkafka.schemas.encoder import Encoder, Origin
 
 
 @dataclass(slots=True, kw_only=True)
 class Draft:
-    """The record of one line. `spellings` has the JSON that is tried if a schema refuses the key or value itself."""
+    """The record of one line.
+
+    `spellings` has the JSON that is tried if a schema refuses the key or value itself. `origins` has what the line tells
+    about their Protobuf messages.
+    """
 
     number: int
     line: bytes
@@ -30,6 +34,7 @@ class Draft:
     partition: int | None = None
     timestamp_ms: int | None = None
     spellings: dict[str, bytes] = field(default_factory=dict)
+    origins: dict[str, Origin] = field(default_factory=dict)
 
 
 class _Number(str):
@@ -77,9 +82,10 @@ class Drafts:
             problem = f"line {self._lines}: {why}"
         for name, encode in self.encoders.items():
             present = [each for each in drafts if getattr(each, name) is not None]
-            results = await encode([getattr(each, name) for each in present])
+            origins = [each.origins.get(name) for each in present]
+            results = await encode([getattr(each, name) for each in present], origins)
             again = [at for at, each in enumerate(present) if isinstance(results[at], str) and name in each.spellings]
-            retried = await encode([present[at].spellings[name] for at in again])
+            retried = await encode([present[at].spellings[name] for at in again], [origins[at] for at in again])
             for at, result in zip(again, retried, strict=True):
                 results[at] = result if isinstance(result, bytes) else results[at]
             for each, result in zip(present, results, strict=True):
@@ -101,7 +107,7 @@ class Drafts:
         return draft
 
     def _document(self, line: bytes) -> Draft | None:
-        document = json.loads(line.decode(), parse_float=_Number)
+        document = json.loads(line.decode(), parse_float=_Number, parse_int=_whole_number)
         if not isinstance(document, dict) or not document.keys() & {"value", "value_base64", "value_decoded"}:
             raise ValueError('not an object with "value" or "value_base64", as `rk consume --format json` prints')
         if (state := document.get("transaction")) in ("aborted", "open"):
@@ -115,7 +121,11 @@ class Drafts:
             is_raw = given is None or type(given) is str
             if name not in self.encoders:
                 setattr(draft, name, _bytes(document, name))
-            elif is_raw and f"{name}_decoded" in document and document.get(f"{name}_format") != "text":
+                continue
+            draft.origins[name] = _origin(document, name)
+            if is_raw and f"{name}_decoded" in document and document.get(f"{name}_format") != "text":
+                if (doubt := document.get(f"{name}_problem")) is not None:
+                    raise ValueError(f'"{name}_decoded" may differ from the record. {doubt}')
                 setattr(draft, name, _json(document[f"{name}_decoded"]).encode())
             elif f"{name}_base64" in document:
                 raise ValueError(f"the {name} is binary, and a subject needs JSON, as from `rk consume --decode`")
@@ -138,6 +148,20 @@ def _bytes(document: dict[str, Any], name: str) -> bytes | None:
         raise ValueError(f'"{name}_decoded" needs a subject')
     given = document.get(name)
     return None if given is None else (given if isinstance(given, str) else _json(given)).encode()
+
+
+def _origin(document: dict[str, Any], name: str) -> Origin:
+    message = document.get(f"{name}_message")
+    if message is not None and type(message) is not str:
+        raise ValueError(f'"{name}_message" is not a string')
+    if message is None and document.get(f"{name}_format") == "protobuf":
+        return _integer(document, f"{name}_schema_id", 0, 32)
+    return message
+
+
+def _whole_number(text: str) -> int | _Number:
+    """An int has no negative zero, and Python limits its digits."""
+    return _Number(text) if text == "-0" or len(text) > 100 else int(text)
 
 
 def _headers(given: Any) -> Iterator[tuple[str, bytes | None]]:

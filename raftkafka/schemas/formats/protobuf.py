@@ -1,157 +1,181 @@
-"""Protobuf schemas, as .proto text or as a base64 FileDescriptorProto. protoc compiles the text. Layer 4."""
+"""Protobuf schemas, as .proto text or as a base64 FileDescriptorProto. protoc compiles the text. Layer 4.
+
+Invariant: in the stored text and in the served descriptor, each message has the index that it had for the sender.
+`protobuf_indexes` tells how senders count.
+"""
 
 from __future__ import annotations
 
 import base64
-import os
-import re
-import tempfile
-from collections.abc import Iterable
-from contextlib import ExitStack, suppress
-from hashlib import sha256
-from importlib import import_module
-from typing import IO, Final, Self
+from collections import Counter
+from collections.abc import Set
+from contextlib import suppress
+from functools import cached_property
+from typing import Any, Self
 
-from google.protobuf import descriptor_pool
 from google.protobuf.descriptor import FileDescriptor
-from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
-from google.protobuf.message import DecodeError
-from grpc_tools import protoc  # type: ignore[import-untyped]
+from google.protobuf.descriptor_pb2 import FileDescriptorProto
+from google.protobuf.descriptor_pool import DescriptorPool
+from google.protobuf.message import DecodeError, Message
+from google.protobuf.unknown_fields import UnknownFieldSet
 
-from raftkafka.schemas.cache import Cache
-from raftkafka.schemas.errors import Code, RegistryError
 from raftkafka.schemas.formats import Imports, Parsed, Problem
-from raftkafka.schemas.formats.protobuf_changes import Comparison, messages_in
+from raftkafka.schemas.formats.protobuf_changes import Comparison
+from raftkafka.schemas.formats.protobuf_files import META, META_NUMBER, Files, is_descriptor
+from raftkafka.schemas.formats.protobuf_indexes import (
+    Indexes,
+    entries_of,
+    enums_of,
+    fields_of,
+    groups_of,
+    indexes_of,
+    maps_of,
+    messages_of,
+    moved_last,
+    trailing,
+)
+from raftkafka.schemas.formats.protobuf_meaning import Meaning
+from raftkafka.schemas.formats.protobuf_protoc import FILE_NAME
+from raftkafka.schemas.formats.protobuf_syntax import as_written, without_byte_escapes
 from raftkafka.schemas.formats.protobuf_text import Printer
-
-_NAME: Final = "default"
-"""The file name that Confluent's serializers give to a schema."""
-_BASE64: Final = re.compile(r"[A-Za-z0-9+/\r\n]+=*")
-_IMPORT: Final = re.compile(r"""\bimport\s*(?:public|weak|option)?\s*["']([^"']+)["']""")
-_GOOGLE: Final = re.compile(r"google/(protobuf|type)/[a-z0-9_]+\.proto")
-_CONFLUENT: Final = {
-    "confluent/meta.proto": """package confluent; import "google/protobuf/descriptor.proto";
-        message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
-        message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }"""
-    + "".join(
-        f"extend google.protobuf.{kind.title().replace('_', '')}Options {{ Meta {kind}_meta = 1088; }}"
-        for kind in ("file", "message", "field", "enum", "enum_value")
-    ),
-    "confluent/type/decimal.proto": """package confluent.type;
-        message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }""",
-    "confluent/type/variant.proto": "package confluent.type; message Variant { bytes metadata = 1; bytes value = 2; }",
-    "confluent/types/decimal.proto": 'import public "confluent/type/decimal.proto";',
-}
-"""Confluent's clients import these files without a reference."""
-_MAP_ENTRY: Final = re.compile(r"\boption\s+map_entry\s*=\s*true\s*;")
-_MAP_MARK: Final = "__map_entry__"
-
-_Files = dict[str, FileDescriptorProto]
-"""By name; each file follows its imports."""
-_compiled: Final[Cache[bytes]] = Cache(16 << 20)
-"""Many schemas share their imports."""
 
 
 class ParsedSchema(Parsed):
     """A valid Protobuf schema. `descriptor` is the schema's own file. `pool` holds it with its imports."""
 
     def __init__(self, text: str, imports: Imports) -> None:
-        files: _Files = {}
+        self._source = text
+        self._imports = imports
+        self._is_descriptor = is_descriptor(text)
+        files = Files()
         for name, source in imports:
-            files[name] = _load(name, source, files)
-        file = _load(_NAME, text, files)
-        self._imported = list(files.values())
-        self.pool = descriptor_pool.DescriptorPool()
+            files.add(name, source)
+        self._sent, self._implicit, self._repair = files.load(FILE_NAME, text)
+        # Java cannot read an edition, so all of its clients count as protoc does.
+        self._has_edition = self._sent.syntax == "editions"
+        self._file = moved_last(self._sent, set() if self._has_edition else self._implicit)
+        """The messages have the order of their indexes."""
         try:
-            for each in (*self._imported, file):
-                self.pool.AddSerializedFile(each.SerializeToString())
-            self._text = Printer(file, self.pool, normalize=False).text()
+            self._sent_pool = self.pool = _pool_of(files, self._file)
+            if self._is_descriptor and META not in files.by_name and _lacks_meta(self._file, self.pool):
+                files.add_well_known([META])
+                self._file.dependency.append(META)
+                self.pool = _pool_of(files, self._file)
+            self._text = self._printed(normalize=False)
         except (TypeError, LookupError, AttributeError, DecodeError) as error:
             raise ValueError(f"inconsistent descriptor: {error}") from None
-        self.descriptor: FileDescriptor = self.pool.FindFileByName(_NAME)
-        # Only the text is stored, so a descriptor is valid only if its text compiles.
-        self._file = _load(_NAME, self._text, files) if _BASE64.fullmatch(text.strip()) else file
+        self.descriptor: FileDescriptor = self.pool.FindFileByName(FILE_NAME)
+        if self._is_descriptor:
+            # Only the text is stored, so a descriptor is valid only if its text compiles.
+            self._file = files.compile(self._text).file
+        self._imported = list(files.by_name.values())
 
     def text(self, *, normalize: bool) -> str:
-        return Printer(self._file, self.pool, normalize=True).text() if normalize else self._text
+        return self._printed(normalize=True) if normalize else self._text
+
+    def meaning(self) -> str:
+        text = self._text if self._is_descriptor else self._source
+        if (for_java := without_byte_escapes(text)) != text:
+            with suppress(ValueError):
+                return type(self)(for_java, self._imports)._meaning()
+        return self._meaning()
+
+    def earlier_texts(self, *, normalize: bool) -> tuple[str, ...]:
+        if self._repair is not None:
+            return ()
+        earlier = Printer(
+            self._sent, self._sent_pool, entries_of(self._sent), normalize=normalize, is_earlier=True
+        ).text()
+        return () if earlier == self.text(normalize=normalize) else (earlier,)
 
     def formatted(self, form: str) -> str | None:
-        return base64.b64encode(self._file.SerializeToString()).decode() if form == "serialized" else None
+        if form != "serialized":
+            return None
+        file = self._sent if len(self.countings) > 1 else self._file
+        return base64.b64encode(file.SerializeToString()).decode()
 
     def problems_reading(self, writer: Self) -> list[Problem]:
-        return list(Comparison([writer._file, *writer._imported], [self._file, *self._imported]).problems())
+        found = Comparison([writer._file, *writer._imported], [self._file, *self._imported]).problems()
+        return [Problem(*map(as_written, each)) for each in found]
+
+    @cached_property
+    def countings(self) -> list[Indexes]:
+        """How the writers of this schema count its messages. If they may differ, protoc's way is first and Java's second.
+
+        That is so for a stored text in which a map or a group precedes a `message` block. Earlier releases have stored
+        such a text for every sender. Today it is stored only for a descriptor, since a group has no other spelling.
+        """
+        as_protoc = indexes_of(self._sent)
+        counted = indexes_of(self._file)
+        if self._is_descriptor or as_protoc == counted or self._repair is not None:
+            return [counted]
+        maps = self._implicit & entries_of(self._sent)
+        # Confluent's registry has another layout, and its texts keep the entries that a sender has counted.
+        layouts = [Printer(self._sent, self.pool, maps, normalize=False, is_earlier=each) for each in (True, False)]
+        if all(each.text() != self._source for each in layouts):
+            return [counted]
+        return [as_protoc, indexes_of(self._file, without=self._implicit)]
+
+    def _meaning(self) -> str:
+        return Meaning(self._file, self.pool, self._repair).text()
+
+    def _printed(self, *, normalize: bool) -> str:
+        if self._repair is not None and not self._repair.is_faithful:
+            return self._source
+        file = self._file
+        maps: Set[str]
+        if self._has_edition:
+            maps = entries_of(file)
+        elif normalize and not self._is_descriptor and self._source != self._text:
+            # A Java client that normalizes does not count map entries, even if they have blocks. A stored text keeps its own.
+            maps = maps_of(file, any_name=True)
+            file = moved_last(file, maps | groups_of(file))
+        else:
+            groups = groups_of(file)
+            maps = trailing(file, maps_of(file, any_name=False) | groups) - groups
+        return Printer(file, self.pool, maps, normalize=normalize).text()
 
 
-def _load(name: str, source: str, files: _Files) -> FileDescriptorProto:
-    """Parse one file, and add its well-known imports to `files`."""
-    if _BASE64.fullmatch(source.strip()):
+def _pool_of(files: Files, file: FileDescriptorProto) -> DescriptorPool:
+    pool = DescriptorPool()
+    for each in (*files.by_name.values(), file):
         try:
-            file = FileDescriptorProto.FromString(base64.b64decode(source))
-        except (ValueError, DecodeError):
-            raise ValueError("it is neither .proto text nor a base64 FileDescriptorProto") from None
-        _add_well_known(map(str, file.dependency), files)
-    else:
-        _add_well_known(_IMPORT.findall(source), files)
-        # Confluent's registry stores the maps of a descriptor as explicit entry messages, which protoc refuses.
-        source = _MAP_ENTRY.sub(f'reserved "{_MAP_MARK}";', source)
-        compiled = _compile(source, FileDescriptorSet(file=files.values()).SerializeToString())
-        file = FileDescriptorSet.FromString(compiled).file[0]
-        for _, message in messages_in(file.message_type):
-            if _MAP_MARK in message.reserved_name:
-                message.ClearField("reserved_name")
-                message.options.map_entry = True
-    file.name = name
-    return file
+            pool.AddSerializedFile(each.SerializeToString())
+        except TypeError:
+            pool.AddSerializedFile(_without_json_clashes(each).SerializeToString())
+    return pool
 
 
-def _add_well_known(names: Iterable[str], files: _Files) -> None:
-    """Google's files come from the generated modules that protobuf and googleapis-common-protos install."""
-    for name in names:
-        if name not in files and name in _CONFLUENT:
-            files[name] = _load(name, f'syntax = "proto3"; {_CONFLUENT[name]}', files)
-        elif name not in files and _GOOGLE.fullmatch(name):
-            with suppress(ModuleNotFoundError):
-                module = import_module(name.removesuffix(".proto").replace("/", ".") + "_pb2")
-                file = FileDescriptorProto.FromString(module.DESCRIPTOR.serialized_pb)
-                _add_well_known(file.dependency, files)
-                files[name] = file
+def _without_json_clashes(file: FileDescriptorProto) -> FileDescriptorProto:
+    """In proto2, protoc allows two fields with one JSON name. A pool does not, so these get their own names."""
+    copy = FileDescriptorProto.FromString(file.SerializeToString())
+    for _, message in messages_of(copy):
+        uses = Counter(name for each in message.field for name in {each.name, each.json_name})
+        for each in message.field:
+            if uses[each.json_name] > 1:
+                each.json_name = each.name
+    return copy
 
 
-def _compile(source: str, imported: bytes) -> bytes:
-    """Run protoc in this process. Its search path is the one file, so an import can name only a file of `imported`."""
-    key = sha256(sha256(imported).digest() + source.encode()).digest()
-    compiled = _compiled.get(key)
-    if compiled is not None:
-        return compiled
-    with ExitStack() as stack:
-        try:
-            text = stack.enter_context(_unnamed_file(source.encode()))
-            given = stack.enter_context(_unnamed_file(imported))
-            out = stack.enter_context(_unnamed_file(b""))
-            errors = stack.enter_context(_unnamed_file(b""))
-            # protoc reports errors only on descriptor 2.
-            original = os.dup(2)
-        except OSError as error:
-            raise RegistryError(Code.FAILED, f"The schema parser cannot create a temporary file: {error}") from None
-        stack.callback(os.close, original)
-        stack.callback(os.dup2, original, 2)
-        os.dup2(errors.fileno(), 2)
-        options = {f"proto_path={_NAME}": text, "descriptor_set_in": given, "descriptor_set_out": out}
-        paths = [f"--{option}=/dev/fd/{file.fileno()}" for option, file in options.items()]
-        if protoc.main(["protoc", *paths, "--retain_options", _NAME]):
-            errors.seek(0)
-            report = errors.read().decode(errors="replace")
-            first = re.search(rf"^(?:{_NAME}|/dev/fd/\d+):(?!.*warning:) ?(.*)", report, re.MULTILINE)
-            raise ValueError(first[1] if first else f"protoc failed: {report.strip()[-200:]}")
-        out.seek(0)
-        compiled = out.read()
-    _compiled.put(key, compiled, len(compiled))
-    return compiled
+def _lacks_meta(file: FileDescriptorProto, pool: DescriptorPool) -> bool:
+    """Whether a descriptor has one of Confluent's options, and no file that defines it."""
+    messages = [message for _, message in messages_of(file)]
+    enums = list(enums_of(file))
+    owners: tuple[Any, ...] = (
+        file,
+        *messages,
+        *fields_of(file),
+        *enums,
+        *(value for enum in enums for value in enum.value),
+    )
+    return any(_has_undefined_meta(each.options, pool) for each in owners)
 
 
-def _unnamed_file(content: bytes) -> IO[bytes]:
-    """On Linux it is in memory: a container may have no writable directory."""
-    file = os.fdopen(os.memfd_create(_NAME), "w+b") if hasattr(os, "memfd_create") else tempfile.TemporaryFile()  # noqa: SIM115
-    file.write(content)
-    file.seek(0)
-    return file
+def _has_undefined_meta(options: Message, pool: DescriptorPool) -> bool:
+    if all(each.field_number != META_NUMBER for each in UnknownFieldSet(options)):  # type: ignore[attr-defined]
+        return False
+    try:
+        pool.FindExtensionByNumber(pool.FindMessageTypeByName(options.DESCRIPTOR.full_name), META_NUMBER)
+    except KeyError:
+        return True
+    return False

@@ -5,13 +5,14 @@ Fields match by number and messages by name. Names of fields, enums and services
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from google.protobuf.descriptor_pb2 import DescriptorProto, FileDescriptorProto
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto as Field
 
 from raftkafka.schemas.formats import Problem
+from raftkafka.schemas.formats.protobuf_indexes import messages_in
 from raftkafka.schemas.formats.protobuf_text import oneof_of, type_of
 
 _TEXT: Final = {Field.TYPE_STRING, Field.TYPE_BYTES}
@@ -24,13 +25,6 @@ _INTERCHANGEABLE: Final = (
     {Field.TYPE_DOUBLE},
     _TEXT,
 )
-
-
-def messages_in(messages: Iterable[DescriptorProto], scope: str = "") -> Iterator[tuple[str, DescriptorProto]]:
-    """Each message and its nested messages, with their names within the package."""
-    for message in messages:
-        yield scope + message.name, message
-        yield from messages_in(message.nested_type, f"{scope}{message.name}.")
 
 
 class _Side:
@@ -48,6 +42,8 @@ class _Side:
     def kind(self, field: Field) -> str:
         if field.type_name not in self.types:
             return "scalar"
+        if field.type == Field.TYPE_GROUP:
+            return "group"  # It has another encoding than a message.
         _, message = self.types[field.type_name]
         return "map" if message.options.map_entry else "message"
 
@@ -81,7 +77,8 @@ class Comparison:
         written = {field.number: field for field in writer.field}
         read = {field.number: field for field in reader.field}
         # The oneofs that the reader still has, by their name or by one of their fields.
-        surviving = {oneof_of(writer, field) for field in writer.field if field.number in read}
+        in_oneofs = {field.number for field in reader.field if oneof_of(reader, field)}
+        surviving = {oneof_of(writer, field) for field in writer.field if field.number in in_oneofs}
         surviving |= {oneof_of(reader, field) for field in reader.field}
         for number, field in (written | read).items():
             if number in written and number in read:
@@ -120,7 +117,7 @@ class Comparison:
             read_name, read = self._reader.types[reader.type_name]
             # `problems` compares the messages that both sides define in their own files.
             own = self._writer.own.get(name) == written and self._reader.own.get(name) == read
-            if kind == "message" and name != read_name:
+            if kind != "map" and name != read_name:
                 yield Problem("FIELD_NAMED_TYPE_CHANGED", path, detail)
             elif (kind == "map" or not own) and (writer.type_name, reader.type_name) not in self._compared:
                 self._compared.add((writer.type_name, reader.type_name))

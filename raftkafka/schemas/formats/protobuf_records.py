@@ -1,114 +1,172 @@
-"""Protobuf records as JSON, and back. Layer 4.
-
-The JSON follows Protobuf's mapping, but has the field names of the .proto, default values, and 64-bit integers as numbers.
-"""
+"""Protobuf records as JSON, and back. A record begins with the path of indexes that selects its message. Layer 4."""
 
 from __future__ import annotations
 
 import json
-from base64 import b64encode
-from collections.abc import Mapping, MutableSequence
+from collections.abc import Iterable
 from contextlib import suppress
 from io import BytesIO
-from typing import Any
+from typing import Any, NamedTuple
 
 from avro.io import BinaryDecoder, BinaryEncoder  # message indexes are zigzag numbers, like Avro's
-from google.protobuf import json_format
-from google.protobuf.message import Message
+from google.protobuf.message import DecodeError
 from google.protobuf.message_factory import GetMessageClass
-from google.protobuf.unknown_fields import UnknownFieldSet
 
 from raftkafka.schemas.errors import Code, RegistryError
-from raftkafka.schemas.formats.records import Allowance, shown_float
+from raftkafka.schemas.formats.protobuf_indexes import Indexes
+from raftkafka.schemas.formats.protobuf_json import Shower
+from raftkafka.schemas.formats.protobuf_syntax import as_written
+from raftkafka.schemas.formats.protobuf_values import Filler, value_of
+from raftkafka.schemas.formats.records import Allowance, Reading
+from raftkafka.schemas.naming import MESSAGE_KEY, VALUE_KEY
+
+
+class _Attempt(NamedTuple):
+    """A record that was read as one of the schema's messages."""
+
+    name: str
+    text: str
+    has_unknown_fields: bool
 
 
 class Codec:
-    """Translates the records of one Protobuf schema. A record begins with the path of indexes that selects its message."""
+    """Translates the records of one Protobuf schema. `message` is the one that `write` encodes; the default is the first."""
 
     def __init__(self, schema: Any, message: str | None) -> None:
         self._pool = schema.pool
-        self._types: dict[tuple[int, ...], Any] = {}
-        self._index((), schema.descriptor.message_types_by_name.values())
-        names = {path: each.full_name for path, each in self._types.items()}
-        matches = [
-            path for path, name in names.items() if message is None or f".{name}".endswith(f".{message.lstrip('.')}")
-        ]
-        if not matches:
-            raise RegistryError(
-                Code.BAD_REQUEST,
-                f"The schema has no message {message or 'at all'}; it has: {', '.join(names.values())}",
-            )
-        self._path = min(matches, key=len)
-        """The message that `write` encodes: the outermost one with the given name, or else the first."""
-
-    def _index(self, path: tuple[int, ...], messages: Any) -> None:
-        for at, each in enumerate(messages):
-            if not each.GetOptions().map_entry:
-                self._types[*path, at] = each
-                self._index((*path, at), each.nested_types)
+        self._package = as_written(schema.descriptor.package)
+        self._countings: list[Indexes] = schema.countings
+        self._filler = Filler(self._pool)
+        self.names: dict[str, str] = {as_written(name): name for name in self._countings[0].values()}
+        """The name in the pool of each message, by its full name in the text. The first message is first."""
+        if not self.names:
+            raise RegistryError(Code.BAD_REQUEST, "The schema has no message at all")
+        self._first = self._countings[-1].get((0,)) or self._countings[0][0,]
+        self._chosen = None if message is None else self._outermost(as_written(message))
+        self._prefixes: dict[str, bytes] = {}
 
     def read(self, body: bytes) -> str:
         """The JSON of a record. Raises ValueError, or an error of the library."""
-        stream = BytesIO(body)
-        source = BinaryDecoder(stream)
-        found = None
-        with suppress(Exception):
-            count = min(source.read_long(), 100)
-            path = tuple(source.read_long() for _ in range(count))
-            found = self._types[path or (0,)]  # An empty path is short for the first message.
-        if found is None or body[0] & 1:  # an odd first byte is a negative count
-            raise ValueError("their message indexes name no message")
-        value = self._message(GetMessageClass(found).FromString(stream.read()), Allowance(len(body)))
-        return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
+        return self.reading(body).text
 
-    def _message(self, message: Any, allowance: Allowance) -> Any:
-        """The library's own conversion fails as a whole for one odd field, and hides unknown fields."""
-        kind = message.DESCRIPTOR
-        if kind.file.name == "google/protobuf/wrappers.proto":
-            return self._value(kind.fields[0], message.value, allowance)
-        if kind.file.package == "google.protobuf":
-            # A time out of range, or an Any of an unknown type, is shown by its fields.
-            with suppress(json_format.Error, ValueError, TypeError):
-                return json_format.MessageToDict(message, preserving_proto_field_name=True, descriptor_pool=self._pool)
-        present = [each for each in kind.fields if not each.has_presence or message.HasField(each.name)]
-        fields = {each.name: (each, getattr(message, each.name)) for each in present}
-        fields |= {f"[{each.full_name}]": (each, value) for each, value in message.ListFields() if each.is_extension}
-        allowance.spend(sum(16 + len(name) for name in fields))
-        shown = {name: self._value(field, value, allowance) for name, (field, value) in fields.items()}
-        unknown = {each.field_number for each in UnknownFieldSet(message)}  # type: ignore[attr-defined]
-        if unknown:
-            shown["@unknown_fields"] = sorted(unknown)
-        return shown
-
-    def _value(self, field: Any, value: Any, allowance: Allowance) -> Any:
-        """The JSON value of a field, or of one of its elements."""
-        match value:
-            case Message():
-                return self._message(value, allowance)
-            case Mapping():
-                inner = field.message_type.fields_by_name["value"]
-                return {key: self._value(inner, value[key], allowance) for key in sorted(value)}
-            case MutableSequence():
-                return [self._value(field, each, allowance) for each in value]
-            case float():
-                return shown_float(value, is_single=field.type == field.TYPE_FLOAT)
-            case bytes():
-                return b64encode(value).decode()
-            case int() if field.enum_type is not None and value in field.enum_type.values_by_number:
-                symbol = field.enum_type.values_by_number[value]
-                allowance.spend(len(symbol.name))
-                return symbol.name
-        return value
+    def reading(self, body: bytes) -> Reading:
+        """The JSON of a record, with what is known about its message. Raises like `read`."""
+        found, *others = self._attempts(body)
+        doubt = None
+        if others:
+            doubt = (
+                f"The message may be {as_written(others[0].name)} instead of {as_written(found.name)}: "
+                "Java and other clients count the messages of this schema differently"
+            )
+        return Reading(
+            format="protobuf",
+            text=found.text,
+            message=as_written(found.name) if len(self.names) > 1 else None,
+            needs_message=found.name != self._first and self._fits_first(found.text),
+            doubt=doubt,
+        )
 
     def write(self, text: str) -> bytes:
-        """Encode a JSON document, after the path of its message."""
-        message = GetMessageClass(self._types[self._path])()
-        if not text.startswith("{") and message.DESCRIPTOR.file.package != "google.protobuf":
-            raise ValueError("expected an object")  # the library takes an empty list or string for an empty message
-        json_format.Parse(text, message, descriptor_pool=self._pool)
-        stream = BytesIO()
-        indexes = BinaryEncoder(stream)
-        path = () if self._path == (0,) else self._path
-        for each in (len(path), *path):
-            indexes.write_long(each)
-        return stream.getvalue() + bytes(message.SerializeToString())
+        """Encode a JSON document, after the path of its message. The document may name that, as `schemas.naming` does."""
+        value = value_of(text)
+        name = self._chosen or self._first
+        if isinstance(value, dict) and MESSAGE_KEY in value:
+            name = self._named(value.pop(MESSAGE_KEY))
+            if list(value) == [VALUE_KEY]:
+                value = value[VALUE_KEY]
+        message = self._filler.message(self._pool.FindMessageTypeByName(name), value)
+        content = bytes(message.SerializeToString())
+        try:
+            type(message).FromString(content)
+        except DecodeError:
+            raise ValueError("the value is nested too deeply") from None
+        if name not in self._prefixes:
+            self._prefixes[name] = _encoded(self._path_of(name))
+        return self._prefixes[name] + content
+
+    def _attempts(self, body: bytes) -> list[_Attempt]:
+        """The messages that a record can be; at least one."""
+        path, content = _split(body)
+        names = list(dict.fromkeys(each[path] for each in self._countings if path in each))
+        if len(names) == 1:
+            return [self._attempt(names[0], content)]
+        if names:
+            attempts = self._possible(names, content)
+            exact = [each for each in attempts if not each.has_unknown_fields]
+            return exact or attempts or [self._attempt(names[0], content)]
+        # KafkaJS writes no indexes. Its default is the first message, and a field cannot begin with a byte below 8.
+        if body[:1] >= b"\x08":
+            for candidates in ([self._first], self.names.values()):
+                exact = [each for each in self._possible(candidates, body) if not each.has_unknown_fields]
+                if len(exact) == 1:
+                    return exact
+        raise ValueError("their message indexes name no message")
+
+    def _possible(self, names: Iterable[str], content: bytes) -> list[_Attempt]:
+        attempts = []
+        for name in names:
+            with suppress(DecodeError):
+                attempts.append(self._attempt(name, content))
+        return attempts
+
+    def _attempt(self, name: str, content: bytes) -> _Attempt:
+        message = GetMessageClass(self._pool.FindMessageTypeByName(name)).FromString(content)
+        shower = Shower(self._pool, self._filler, Allowance(len(content)))
+        text = json.dumps(shower.message(message), ensure_ascii=False, separators=(",", ":"))
+        return _Attempt(name=name, text=text, has_unknown_fields=shower.has_unknown_fields)
+
+    def _fits_first(self, text: str) -> bool:
+        try:
+            self._filler.message(self._pool.FindMessageTypeByName(self._first), value_of(text))
+        except ValueError:
+            return False
+        return True
+
+    def _outermost(self, wanted: str) -> str:
+        """The outermost message whose full name ends with `wanted`. Raises RegistryError."""
+        matches = [name for name in self.names if f".{name}".endswith(f".{wanted.lstrip('.')}")]
+        if not matches:
+            raise RegistryError(
+                Code.BAD_REQUEST, f"The schema has no message {wanted}; it has: {', '.join(self.names)}"
+            )
+        return self.names[min(matches, key=lambda name: name.count("."))]
+
+    def _named(self, wanted: Any) -> str:
+        """The message that a document names, with or without the package."""
+        name = self.names.get(str(wanted)) or self.names.get(f"{self._package}.{wanted}")
+        if name is None:
+            raise ValueError(f"the schema has no message {wanted}; it has: {', '.join(self.names)}")
+        if self._chosen not in (None, name):
+            raise ValueError(f"its message is {as_written(name)}, and not {as_written(self._chosen or '')}")
+        return name
+
+    def _path_of(self, name: str) -> tuple[int, ...]:
+        """A path that no reader takes for another message. Java's comes first: only its readers depend on the path."""
+        for counting in reversed(self._countings):
+            for path, each in counting.items():
+                if each == name and all(other.get(path, name) == name for other in self._countings):
+                    return path
+        raise ValueError(
+            f"Java and other clients count the messages of this schema differently, and each index of {as_written(name)} "
+            "names another message for one of them; register a new version of the schema"
+        )
+
+
+def _split(body: bytes) -> tuple[tuple[int, ...], bytes]:
+    """The path of a record, and the bytes after it. The path is empty if the record has none."""
+    stream = BytesIO(body)
+    source = BinaryDecoder(stream)
+    with suppress(Exception):
+        count = source.read_long()
+        if 0 <= count <= 100:
+            # An empty path is short for the first message.
+            return tuple(source.read_long() for _ in range(count)) or (0,), stream.read()
+    return (), body
+
+
+def _encoded(path: tuple[int, ...]) -> bytes:
+    stream = BytesIO()
+    indexes = () if path == (0,) else path
+    for each in (len(indexes), *indexes):
+        BinaryEncoder(stream).write_long(each)
+    return stream.getvalue()

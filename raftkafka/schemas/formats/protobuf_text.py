@@ -7,14 +7,19 @@ from __future__ import annotations
 
 import io
 import re
-from collections.abc import Iterable, Sequence
-from typing import NamedTuple
+from collections.abc import Iterable, Sequence, Set
+from typing import Final, NamedTuple
 
 from google.protobuf import descriptor_pb2 as pb
 from google.protobuf import message_factory, text_encoding, text_format
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto as Field
 from google.protobuf.descriptor_pool import DescriptorPool
 from google.protobuf.message import Message
+
+from raftkafka.schemas.formats.protobuf_indexes import default_json_name
+
+_EXPONENT_SIGN: Final = re.compile(r'("(?:[^"\\]|\\.)*")|(?<=\de)\+')
+"""The plus of `1e+20`, or else a string as the first group."""
 
 
 class _Declaration(NamedTuple):
@@ -36,12 +41,47 @@ def type_of(field: Field) -> str:
     return field.type_name or Field.Type.Name(field.type).removeprefix("TYPE_").lower()
 
 
-class Printer:
-    """Prints a schema. `pool` holds the file and its imports. `normalize` sorts imports, fields and enum values."""
+def options_of(options: Message, pool: DescriptorPool) -> list[str]:
+    """Each option as `name = value`. A repeated option appears once for each of its values."""
+    serialized = options.SerializeToString()
+    if not serialized:
+        return []
+    try:
+        # Only the schema's own pool knows its custom options.
+        kind = message_factory.GetMessageClass(pool.FindMessageTypeByName(options.DESCRIPTOR.full_name))
+    except KeyError:
+        kind = type(options)
+    result = []
+    for field, values in kind.FromString(serialized).ListFields():
+        name = f"({field.full_name})" if field.is_extension else field.name
+        is_single = isinstance(values, str | bytes | int | float | Message)
+        for value in [values] if is_single else values:
+            out = io.StringIO()
+            text_format.PrintFieldValue(field, value, out, as_utf8=True, as_one_line=True)
+            result.append(f"{name} = {out.getvalue().strip()}")
+    return result
 
-    def __init__(self, file: pb.FileDescriptorProto, pool: DescriptorPool, *, normalize: bool) -> None:
+
+class Printer:
+    """Prints a schema. `pool` holds the file and its imports. `normalize` sorts imports, fields and enum values.
+
+    The map entries in `maps` are printed as `map<>`, and the others as blocks. `is_earlier` gives the literals of earlier
+    releases, which Java misreads: escapes for the bytes of UTF-8, and exponents with a plus.
+    """
+
+    def __init__(
+        self,
+        file: pb.FileDescriptorProto,
+        pool: DescriptorPool,
+        maps: Set[str],
+        *,
+        normalize: bool,
+        is_earlier: bool = False,
+    ) -> None:
         self._file = file
         self._pool = pool
+        self._maps = maps
+        self._is_earlier = is_earlier
         self._normalize = normalize
         self._syntax = file.syntax or "proto2"
 
@@ -59,7 +99,7 @@ class Printer:
         imports = []
         for index, name in enumerate(file.dependency):
             keyword = "import public" if index in file.public_dependency else "import"
-            imports.append(f"{keyword} {_quoted(name)};")
+            imports.append(f"{keyword} {self._quoted(name)};")
         if self._normalize:
             imports.sort()
 
@@ -72,14 +112,15 @@ class Printer:
             self._body(top, f".{file.package}" if file.package else ""),
             *map(self._service, file.service),
         ]
-        return "\n\n".join("\n".join(each) for each in sections if each) + "\n"
+        text = "\n\n".join("\n".join(each) for each in sections if each) + "\n"
+        return text if self._is_earlier or "e+" not in text else _EXPONENT_SIGN.sub(r"\1", text)
 
     def _body(self, message: pb.DescriptorProto, scope: str) -> list[str]:
         """The lines between the braces of the message whose full name is `scope`."""
         nested = {f"{scope}.{each.name}": each for each in message.nested_type}
         groups = {each.type_name for each in (*message.field, *message.extension) if each.type == Field.TYPE_GROUP}
         # The nested messages that a map or a group declares by itself.
-        implicit = {name: each for name, each in nested.items() if each.options.map_entry or name in groups}
+        implicit = {name: each for name, each in nested.items() if name in self._maps or name in groups}
         waiting = list(nested)
         lines = self._statements(message.options) + self._reserved(message, end_excess=1)
 
@@ -132,12 +173,14 @@ class Printer:
     def _field(self, field: Field, declared: pb.DescriptorProto | None) -> list[str]:
         """The lines of a field. `declared` is the message that it declares if it is a map or a group."""
         options = self._options(field.options)
-        default_json_name = re.sub(r"_+(.?)", lambda found: found[1].upper(), field.name)
-        if field.json_name not in ("", default_json_name):
-            options.insert(0, f"json_name = {_quoted(field.json_name)}")
+        if field.json_name not in ("", default_json_name(field.name)):
+            options.insert(0, f"json_name = {self._quoted(field.json_name)}")
         if field.HasField("default_value"):
             # A descriptor holds the default of a bytes field in escaped form.
-            literals = {Field.TYPE_STRING: _quoted(field.default_value), Field.TYPE_BYTES: f'"{field.default_value}"'}
+            literals = {
+                Field.TYPE_STRING: self._quoted(field.default_value),
+                Field.TYPE_BYTES: f'"{field.default_value}"',
+            }
             options.insert(0, f"default = {literals.get(field.type, field.default_value)}")
         tail = f"= {field.number}{_bracketed(options)}"
         label = ""
@@ -171,7 +214,7 @@ class Printer:
     def _reserved(self, owner: pb.DescriptorProto | pb.EnumDescriptorProto, *, end_excess: int) -> list[str]:
         """The end of a range is exclusive in a message, and inclusive in an enum."""
         entries = [_range(each.start, each.end - end_excess) for each in owner.reserved_range]
-        entries += [name if self._syntax == "editions" else _quoted(name) for name in owner.reserved_name]
+        entries += [name if self._syntax == "editions" else self._quoted(name) for name in owner.reserved_name]
         if self._normalize:
             entries.sort()
         return [f"reserved {each};" for each in entries]
@@ -180,24 +223,10 @@ class Printer:
         return [f"option {each};" for each in self._options(options)]
 
     def _options(self, options: Message) -> list[str]:
-        """Each option as `name = value`. A repeated option appears once for each of its values."""
-        serialized = options.SerializeToString()
-        if not serialized:
-            return []
-        try:
-            # Only the schema's own pool knows its custom options.
-            kind = message_factory.GetMessageClass(self._pool.FindMessageTypeByName(options.DESCRIPTOR.full_name))
-        except KeyError:
-            kind = type(options)
-        result = []
-        for field, values in kind.FromString(serialized).ListFields():
-            name = f"({field.full_name})" if field.is_extension else field.name
-            is_single = isinstance(values, str | bytes | int | float | Message)
-            for value in [values] if is_single else values:
-                out = io.StringIO()
-                text_format.PrintFieldValue(field, value, out, as_utf8=True, as_one_line=True)
-                result.append(f"{name} = {out.getvalue().strip()}")
-        return result
+        return options_of(options, self._pool)
+
+    def _quoted(self, text: str) -> str:
+        return f'"{text_encoding.CEscape(text.encode(), as_utf8=not self._is_earlier)}"'
 
 
 def _block(header: str, lines: Iterable[str]) -> list[str]:
@@ -214,7 +243,3 @@ def _streamed(type_name: str, *, is_stream: bool) -> str:
 
 def _range(first: int, last: int) -> str:
     return str(first) if first == last else f"{first} to {last}"
-
-
-def _quoted(text: str) -> str:
-    return f'"{text_encoding.CEscape(text.encode(), as_utf8=False)}"'

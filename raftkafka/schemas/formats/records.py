@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from importlib import import_module
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from raftkafka.schemas.errors import Code, RegistryError
 from raftkafka.schemas.formats import load
@@ -23,17 +23,39 @@ BATCH_BYTES_MAX: Final = 1 << 20
 """A batch ends early after this time or this much output, and the caller sends the rest again."""
 
 
+class Reading(NamedTuple):
+    """One record as JSON. `decoder.Decoded` explains the fields; `doubt` becomes its problem."""
+
+    format: str
+    text: str
+    message: str | None = None
+    needs_message: bool = False
+    doubt: str | None = None
+
+
 def read(source: Sequence[Any] | None, bodies: list[bytes]) -> list[Any]:
-    """For the first bodies, the format and the text, or a reason."""
+    """For the first bodies, a reason, or else the format and the text. The other fields of a `Reading` follow if one is set."""
     if source is None:
         return [plain(each) for each in bodies]
-    if source[0] == "JSON":
-        form = "json-schema"
-        text = _json_text
-    else:
-        form = source[0].lower()
-        text = _codec(source).read
-    return _each(lambda body: (form, text(body)), bodies, f"The bytes do not fit their {form} schema: ")
+    form = "json-schema" if source[0] == "JSON" else source[0].lower()
+    codec = None if source[0] == "JSON" else _codec(source)
+
+    def decoded(body: bytes) -> tuple[Any, ...]:
+        if codec is None:
+            found = _json_reading(body)
+        elif form == "protobuf":
+            found = codec.reading(body)
+        else:
+            return form, codec.read(body)
+        return tuple(found) if any(found[2:]) else found[:2]
+
+    return _each(decoded, bodies, f"The bytes do not fit their {form} schema: ")
+
+
+def only_message(origin: Sequence[Any], target: Sequence[Any]) -> str | None:
+    """The name of the one message of the Protobuf schema `origin`, if `target` has that message too."""
+    names = list(_codec(origin).names)
+    return names[0] if len(names) == 1 and names[0] in _codec(target).names else None
 
 
 def write(how: Sequence[Any], documents: list[bytes]) -> list[Any]:
@@ -89,8 +111,14 @@ def shown_float(number: float, *, is_single: bool) -> float | str:
     return number
 
 
-def _json_text(body: bytes) -> str:
-    return readable(body.decode("utf-8-sig"))
+def _json_reading(body: bytes) -> Reading:
+    text = body.decode("utf-8-sig")
+    shown = readable(text)
+    constants: list[str] = []
+    if "NaN" in text or "Infinity" in text:
+        json.loads(text, parse_constant=constants.append, parse_int=str)
+    doubt = f"The number {constants[0]} is not valid JSON, and is shown as a string" if constants else None
+    return Reading(format="json-schema", text=shown, doubt=doubt)
 
 
 def _codec(source: Sequence[Any], message: str | None = None) -> Any:
@@ -111,7 +139,7 @@ def _each(translate: Callable[[bytes], Any], items: list[bytes], lead: str) -> l
             reason = " ".join(str(error).split())[:300] or type(error).__name__
             results.append(lead + reason.encode(errors="backslashreplace").decode())
         if isinstance(results[-1], tuple):
-            _, text = results[-1]
+            _, text, *_ = results[-1]
             size += len(text)
         if size > BATCH_BYTES_MAX or time.monotonic() > deadline:
             break
