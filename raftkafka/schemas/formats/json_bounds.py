@@ -9,7 +9,7 @@ from typing import Any, Final
 from raftkafka.schemas.formats import Problem
 from raftkafka.schemas.formats.json_keywords import BOUNDS
 from raftkafka.schemas.formats.json_nodes import Node
-from raftkafka.schemas.formats.json_text import comparable, divides, printed
+from raftkafka.schemas.formats.json_text import divides, printed
 
 _OTHERS: Final = {"number": ("multipleOf",), "string": ("pattern", "format"), "array": ("uniqueItems",)}
 _FORMATS: Final = (
@@ -21,8 +21,8 @@ _FORMATS: Final = (
 
 
 def missing_symbols(writer: Node, reader: Node) -> Iterator[Problem]:
-    written = {comparable(value): value for value in writer.keywords["enum"]}
-    accepted = {comparable(value) for value in reader.keywords["enum"]}
+    written = writer.symbols
+    accepted = reader.symbols.keys()
     missing = ", ".join(sorted(printed(written[key], sort=True) for key in written.keys() - accepted))
     if missing:
         yield Problem("ENUM_ARRAY_NARROWED" if accepted < written.keys() else "ENUM_ARRAY_CHANGED", "/enum", missing)

@@ -7,7 +7,7 @@ Further rules refuse the changes that Confluent's let pass although they break a
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import islice
+from itertools import chain, islice
 from typing import Final
 
 from raftkafka.schemas.formats import Problem
@@ -46,7 +46,7 @@ class Comparison:
         return [each._replace(path=path + each.path) for each in self._incompatible.get(pair, ())]
 
     def _accepts(self, writer: Node, reader: Node) -> bool:
-        return not self.problems(writer, reader)
+        return (writer.target, reader.target) in self._compatible or not self.problems(writer, reader)
 
     def _compare(self, writer: Node, reader: Node) -> Iterator[Problem]:
         """Apply the rules for the kinds of the two nodes."""
@@ -115,17 +115,20 @@ class Comparison:
             return "SUM_TYPE_NARROWED"
         for index, each in enumerate(writer.parts):
             rivals = writer.parts[:index] + writer.parts[index + 1 :] if writer.kind == "oneOf" else []
-            if self._has_operand_for(each, reader, rivals=rivals) or self._accepts(each, reader):
+            if self._has_operand_for(each, reader, rivals=rivals, first=index) or self._accepts(each, reader):
                 continue
             if reader.kind == "oneOf" and any(self._accepts(each, operand) for operand in reader.parts):
                 return "ONE_OF_OPERANDS_OVERLAP"
             return "COMBINED_TYPE_SUBSCHEMAS_CHANGED"
         return None
 
-    def _has_operand_for(self, writer: Node, reader: Node, *, rivals: list[Node]) -> bool:
-        """Whether an operand accepts the writer's values, and in a oneOf no other does. These values meet none of `rivals`."""
-        for index, operand in enumerate(reader.parts):
-            if not self._accepts(writer, operand):
+    def _has_operand_for(self, writer: Node, reader: Node, *, rivals: list[Node], first: int = 0) -> bool:
+        """Whether an operand accepts the writer's values, and in a oneOf no other does.
+
+        These values meet none of `rivals`. The search begins with the operand at `first`.
+        """
+        for index in chain(range(first, len(reader.parts)), range(first)):
+            if not self._accepts(writer, reader.parts[index]):
                 continue
             others = reader.parts[:index] + reader.parts[index + 1 :] if reader.kind == "oneOf" else []
             if all(self._refuses(writer, each, rivals, place) for place, each in enumerate(others)):

@@ -81,9 +81,9 @@ class Graph:
                 if schema.keys() & {*keys, *BOUNDS[kind]}:
                     yield self._typed(kind, schema, resolver)
         if "const" in schema:
-            yield Node("enum", keywords={"enum": [schema["const"]]})
+            yield Node("enum", symbols={comparable(schema["const"]): schema["const"]})
         if "enum" in schema:
-            yield Node("enum", keywords={"enum": schema["enum"]})
+            yield Node("enum", symbols={comparable(each): each for each in schema["enum"]})
         for kind in ("allOf", "anyOf", "oneOf", "not"):
             if kind in schema:
                 operands = [schema[kind]] if kind == "not" else schema[kind]

@@ -126,7 +126,7 @@ def _metaschema_faults(text: str, draft: Draft) -> tuple[str, ...]:
 def _hollow(key: str, value: Any) -> Any:
     """The value without the subschemas that are objects, which are checked on their own, and without repetitions."""
     if key in (*MAPS, "dependencies"):
-        return {name: each for name, each in value.items() if not isinstance(each, dict)}
+        return {name: each for name, each in value.items() if not isinstance(each, dict | list)}
     if key in (*LISTS, "items") and isinstance(value, list):
         return [{}, *filter(_is_flag, value)]
     if key in (*SINGLE, "items") and isinstance(value, dict):

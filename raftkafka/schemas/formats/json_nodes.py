@@ -24,6 +24,8 @@ class Node:
     keywords: Json = field(default_factory=dict)
     parts: list[Node] = field(default_factory=list)
     """The operands of a combinator or of "not". Those of "if" are the condition and its two branches."""
+    symbols: Json = field(default_factory=dict)
+    """The values of an "enum", by their comparable texts."""
     members: dict[str, Node] = field(default_factory=dict)
     """The properties of an object, or the items of a tuple by index."""
     patterns: dict[str, Node] = field(default_factory=dict)

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from raftkafka.schemas.formats.json_nodes import TYPES, UNIONS, Node
-from raftkafka.schemas.formats.json_text import comparable, is_number
+from raftkafka.schemas.formats.json_text import is_number
 
 
 class Overlaps:
@@ -32,9 +32,9 @@ class Overlaps:
             if first.kind == "allOf" and any(self.are_disjoint(each, second) for each in first.parts):
                 return True
             if first.kind == "enum" and second.kind in TYPES and not second.is_implied:
-                return _family(second) not in map(_family_of, first.keywords["enum"])
+                return _family(second) not in map(_family_of, first.symbols.values())
         if one.kind == other.kind == "enum":
-            return set(map(comparable, one.keywords["enum"])).isdisjoint(map(comparable, other.keywords["enum"]))
+            return one.symbols.keys().isdisjoint(other.symbols)
         if one.kind not in TYPES or other.kind not in TYPES or (one.is_implied and other.is_implied):
             return False
         if _family(one) != _family(other):
