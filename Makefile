@@ -102,6 +102,14 @@ conformance-clients: $(filter-out clients-ci,$(CLIENTS))
 $(CLIENTS): clients-%: $(VENV)/.installed-test
 	@$(BIN)/python -m tests.conformance.client_releases $*
 
+# Confluent's clients 7.9 print schemas with Avro 1.11, and later ones with 1.12.
+.PHONY: jars-avro
+conformance-jars: jars-avro
+jars-avro:
+	@for version in 1.11.4 1.12.0; do \
+		$(MAVEN) --file tests/conformance/avro/pom.xml -Davro.version=$$version dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$(CURDIR)/.conformance/avro/$$version" || exit; \
+	done
+
 jars-flink: MODULES := --projects flink/pom-2.2.xml
 conformance-programs jars-flink:
 	@$(MAVEN) --file tests/conformance/programs/pom.xml $(MODULES) dependency:copy-dependencies -Djars="$(CURDIR)/.conformance/programs"

@@ -85,6 +85,7 @@ PARTS = with_pytest(
         _client_tests("shares", "test_share_groups.py"),
         _client_tests("logins", "test_security.py test_logins.py"),
         _client_tests("exactly-once", "test_transactions.py", "jars-streams-3.9"),
+        _conformance("avro", "test_avro_schemas.py", "jars-kafka-4.4 jars-avro"),
         _conformance("links", "links", _KAFKAS),
         _conformance("programs", "programs", "conformance-programs"),
         _conformance("tools", "test_scripts*.py test_quickstart.py zookeeper", _KAFKAS),

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator, Sequence
 from types import SimpleNamespace
 from typing import Any, Final, Self
 
-from avro.compatibility import ReaderWriterCompatibilityChecker
+from avro.compatibility import ReaderWriterCompatibilityChecker, SchemaIncompatibilityType, incompatible
 from avro.errors import AvroException
 from avro.schema import make_avsc_object
 
-from raftkafka.schemas.documents import Json, compact, decoded
+from raftkafka.schemas.documents import Json, compact
 from raftkafka.schemas.errors import InvalidSchemaError
 from raftkafka.schemas.formats import Imports, Parsed, Problem
-from raftkafka.schemas.formats.avro_types import Types, full_name
+from raftkafka.schemas.formats.avro_meaning import check_repetitions, meaning
+from raftkafka.schemas.formats.avro_types import CONTAINERS, RECORDS, EarlierTypes, Types, full_name
 
 _NO_NAMESPACE: Final = "__none__"
 """The library cannot refer to a type without a namespace from inside a namespace."""
@@ -27,6 +29,8 @@ class _Checker(ReaderWriterCompatibilityChecker):
             writer = SimpleNamespace(
                 **{key: getattr(writer, key) for key in ("type", "name", "fullname", "fields_dict")}
             )
+            if message := _ambiguous_alias(reader, writer):
+                return incompatible(SchemaIncompatibilityType.name_mismatch, message, [*location, "fields"])
         result = super().calculate_compatibility(reader, writer, location)
         result.incompatibilities = list(dict.fromkeys(result.incompatibilities))
         return result
@@ -38,9 +42,10 @@ class ParsedSchema(Parsed):
     def __init__(self, text: str, imports: Imports) -> None:
         self._types = Types()
         for source in dict.fromkeys(source for _, source in imports):
-            self._types.read(decoded(source))
+            self._types.read_text(source)
         self._imported = frozenset(self._types.named)
-        self._root = self._types.read(decoded(text))
+        self._root = self._types.read_text(text)
+        check_repetitions(self._types)
         try:
             self._schema = make_avsc_object(self._for_library(self._root, set()), validate_names=False)
         except AvroException as error:
@@ -56,15 +61,38 @@ class ParsedSchema(Parsed):
             self._check_defaults()
         return compact(self._types.written(self._root, set(self._imported), sort=normalize))
 
-    def check_new(self, *, defaults: bool) -> None:
-        for name, definition in self._types.named.items():
-            if name in self._imported:
-                continue
-            for each in (name, *definition.get("symbols", ())):
-                if not all(part.isascii() and part.isidentifier() for part in each.split(".")):
-                    raise InvalidSchemaError(f"{each} is not a valid Avro name; validateNewSchemas=false allows it")
+    def meaning(self) -> str:
+        return meaning(self._types, self._root)
+
+    def earlier_texts(self, *, normalize: bool) -> tuple[str, ...]:
+        today, earlier = (
+            compact(each.written(self._root, set(self._imported), sort=normalize))
+            for each in (self._types, EarlierTypes(self._types.named))
+        )
+        return () if earlier == today else (earlier,)
+
+    def check_new(self, *, defaults: bool, earlier: Sequence[Self] = ()) -> None:
+        """An invalid part of a name, such as `pg-main`, may stay if a reference or an earlier version has it.
+
+        `defaults` stands for validateNewSchemas=true, under which an earlier version excuses nothing.
+        """
+        known = list(self._names(self._imported))
+        for version in () if defaults else earlier:
+            known += version._names(version._types.named)
+        tolerated = {part for name in known for part in name.split(".")}
+        for name in self._names(self._types.named):
+            if not all(part in tolerated or (part.isascii() and part.isidentifier()) for part in name.split(".")):
+                raise InvalidSchemaError(f"{name} is not a valid Avro name; validateNewSchemas=false allows it")
         if defaults:
             self._check_defaults()
+
+    def _names(self, types: Iterable[str]) -> Iterator[str]:
+        """The full names of these types, and the symbols of the enums among them."""
+        for name in types:
+            yield name
+            definition = self._types.named[name]
+            if definition["type"] == "enum":
+                yield from definition["symbols"]
 
     def _check_defaults(self) -> None:
         fields = self._types.invalid_defaults()
@@ -95,7 +123,7 @@ class ParsedSchema(Parsed):
         if isinstance(node, list):
             return [self._for_library(each, defined) for each in node]
         if isinstance(node, dict):
-            inner = {"array": "items", "map": "values"}.get(node["type"])
+            inner = CONTAINERS.get(node["type"])
             if inner is None:
                 return node["type"]
             return {"type": node["type"], inner: self._for_library(node[inner], defined)}
@@ -112,12 +140,22 @@ class ParsedSchema(Parsed):
                 result["default"] = _in_ascii(result["default"])
         aliases = [full_name(each, node.rpartition(".")[0]) for each in definition.get("aliases", ())]
         result["aliases"] = [full_name(each, _NO_NAMESPACE) for each in aliases]
-        if definition["type"] in ("record", "error"):
+        if definition["type"] in RECORDS:
             result["type"] = "record"
             result["fields"] = [
                 each | {"type": self._for_library(each["type"], defined)} for each in definition["fields"]
             ]
         return result
+
+
+def _ambiguous_alias(reader: Any, writer: Any) -> str | None:
+    """Java cannot read a record in which a field has the names of two written fields. The library takes the first."""
+    for field in reader.fields:
+        names = {field.name, *(field.props.get("aliases") or ())}
+        found = sorted(each for each in names if each in writer.fields_dict)
+        if len(found) > 1:
+            return f"field {field.name} and its aliases match several fields: {', '.join(found)}"
+    return None
 
 
 def _in_ascii(symbol: str) -> str:

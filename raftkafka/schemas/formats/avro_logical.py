@@ -16,6 +16,8 @@ _DIGITS: Final = {"millis": 3, "micros": 6, "nanos": 9}
 _TIMES: Final = {f"{kind}-{unit}" for kind in ("time", "timestamp", "local-timestamp") for unit in _DIGITS}
 _MOMENT: Final = re.compile(r"(\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d)(?:\.(\d+))?(Z|[+-]\d\d:\d\d)?")
 _EXACT: Final = Context(prec=2_000, traps=[Inexact, InvalidOperation])
+_DECIMAL_BYTES_MAX: Final = 800
+"""A longer decimal is shown as its bytes."""
 
 
 def logical_type(node: Json) -> str | None:
@@ -26,7 +28,7 @@ def logical_type(node: Json) -> str | None:
         scale = node.get("scale", 0)
         fits = kind in ("bytes", "fixed") and isinstance(scale, int) and 0 <= scale <= 1_000
     elif name == "uuid":
-        fits = kind == "string" or node.get("size") == 16
+        fits = kind == "string" or (kind == "fixed" and node["size"] == 16)
     else:
         fits = kind in ("int", "long") and (name == "date" or name in _TIMES)
     return name if fits else None
@@ -35,7 +37,7 @@ def logical_type(node: Json) -> str | None:
 def shown(name: str, node: Json, value: Any) -> str | None:
     """The JSON of a stored value, or None if it is best shown as it is stored."""
     with suppress(OverflowError):
-        if name == "decimal" and len(value) <= 800:
+        if name == "decimal" and len(value) <= _DECIMAL_BYTES_MAX:
             return f"{Decimal(int.from_bytes(value, signed=True)).scaleb(-node.get('scale', 0), _EXACT):f}"
         if name == "uuid" and isinstance(value, bytes):
             return f'"{UUID(bytes=value)}"'
@@ -72,12 +74,16 @@ def _stored_decimal(node: Json, value: Any) -> str:
     """The bytes of the unscaled number. A value that would have to be rounded is refused."""
     scale = node.get("scale", 0)
     precision = node.get("precision")
+    if isinstance(value, str) and len(value) > _DECIMAL_BYTES_MAX:  # The bytes that are shown may look like digits.
+        raise ValueError("expected a decimal as a number, because this string is too long")
     with suppress(ArithmeticError, ValueError):
         exact = Decimal(str(value)).quantize(Decimal(1).scaleb(-scale), context=_EXACT)
         unscaled = exact.scaleb(scale, _EXACT)
         if not isinstance(precision, int) or unscaled.adjusted() < precision:
-            size = node.get("size", int(unscaled).bit_length() // 8 + 1)
-            return int(unscaled).to_bytes(size, signed=True).decode("latin-1")
+            number = int(unscaled)
+            # The fewest bytes, as Java writes them: the bytes of a key decide its partition.
+            size = node["size"] if node["type"] == "fixed" else max(number, ~number).bit_length() // 8 + 1
+            return number.to_bytes(size, signed=True).decode("latin-1")
     raise ValueError(f"expected a decimal with at most {precision} digits, {scale} of them after the point")
 
 
