@@ -20,9 +20,13 @@ from raftkafka.schemas.formats import avro_logical
 from raftkafka.schemas.formats.avro_types import Types
 from raftkafka.schemas.formats.avro_unions import Union
 from raftkafka.schemas.formats.avro_writer import Writer, written
-from raftkafka.schemas.formats.records import Allowance, shown_float
+from raftkafka.schemas.formats.records import Allowance, Reading, shown_float
 
 _LENGTH_BYTES_MAX: Final = 5
+_LENGTH_DOUBT: Final = (
+    'A record of the schema "bytes" begins with its own length, which is not shown. '
+    "Confluent's deserializers take that length for a part of the value"
+)
 
 
 class Codec:
@@ -36,6 +40,12 @@ class Codec:
         """Confluent's serializers write such a record without Avro's length."""
         self._unions: dict[int, Union] = {}
         """By the id of the node."""
+
+    def reading(self, body: bytes) -> Reading:
+        """The JSON of a record, with a doubt if it has a length that may be a part of its value. Raises like `read`."""
+        text = self.read(body)
+        is_doubtful = self._is_bytes and text != _shown(self._root, body)
+        return Reading(format="avro", text=text, doubt=_LENGTH_DOUBT if is_doubtful else None)
 
     def read(self, body: bytes) -> str:
         """The JSON of a record, which must use up all of its bytes."""

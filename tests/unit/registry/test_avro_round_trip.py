@@ -139,6 +139,14 @@ def test_a_record_of_bytes_has_no_length_but_is_read_with_one_too(schema, body, 
     assert encoded(codec, text) == body
 
 
+@pytest.mark.parametrize(
+    ("schema", "body", "is_doubtful"),
+    [("bytes", b"\2a", True), ("bytes", b"\4a", False), (DECIMAL, b"\0", False), ("string", b"\2a", False)],
+)
+def test_a_length_that_may_be_a_part_of_the_value_is_doubted(schema, body, is_doubtful):
+    assert (codec_of(schema).reading(body).doubt is not None) == is_doubtful
+
+
 STRINGS = ["", "A", "NaN", "1", "map", "long", "1970-01-01", "ÿ", "00000000-0000-0000-0000-000000000001"]
 KEYS = ["a", "long", "R0", "map", "@type", "@value"]
 LEAVES = [
