@@ -43,7 +43,7 @@ class Parsed(Protocol):
         """
         return self.text(normalize=False)
 
-    def earlier_texts(self, *, normalize: bool) -> tuple[str, ...]:  # noqa: ARG002 - the formats use it
+    def earlier_texts(self, *, normalize: bool) -> tuple[str, ...]:
         """What earlier releases have stored for this source, where that differs from `text`."""
         return ()
 

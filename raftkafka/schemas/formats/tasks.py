@@ -40,10 +40,7 @@ def earlier_texts(source: Sequence[Any], normalize: bool) -> tuple[str, ...]:
 
 
 def check_new(source: Sequence[Any], defaults: bool, *earlier: Sequence[Any]) -> None:
-    if earlier:
-        parsed(source).check_new(defaults=defaults, earlier=[parsed(each) for each in earlier])
-    else:
-        parsed(source).check_new(defaults=defaults)
+    parsed(source).check_new(defaults=defaults, earlier=[parsed(each) for each in earlier])
 
 
 def formatted(source: Sequence[Any], form: str) -> str | None:
