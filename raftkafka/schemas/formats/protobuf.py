@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Set
 from contextlib import suppress
 from functools import cached_property
+from itertools import product
 from typing import Any, Self
 
 from google.protobuf.descriptor import FileDescriptor
@@ -107,14 +108,22 @@ class ParsedSchema(Parsed):
         """
         as_protoc = indexes_of(self._sent)
         counted = indexes_of(self._file)
-        if self._is_descriptor or as_protoc == counted or self._repair is not None:
-            return [counted]
-        maps = self._implicit & entries_of(self._sent)
         # Confluent's registry has another layout, and its texts keep the entries that a sender has counted.
-        layouts = [Printer(self._sent, self.pool, maps, normalize=False, is_earlier=each) for each in (True, False)]
-        if all(each.text() != self._source for each in layouts):
+        if self._is_descriptor or as_protoc == counted or not self._was_printed_here():
             return [counted]
         return [as_protoc, indexes_of(self._file, without=self._implicit)]
+
+    def _keeps_entries(self) -> bool:
+        """Whether the source is a stored text with blocks for map entries, which its writers count."""
+        return not entries_of(self._sent) <= self._implicit and self._was_printed_here()
+
+    def _was_printed_here(self) -> bool:
+        """Whether the source has exactly a layout in which this release, or an earlier one, stores texts."""
+        maps = self._implicit & entries_of(self._sent)
+        return self._repair is None and any(
+            Printer(self._sent, self.pool, maps, normalize=normalize, is_earlier=is_earlier).text() == self._source
+            for is_earlier, normalize in product((True, False), repeat=2)
+        )
 
     def _meaning(self) -> str:
         return Meaning(self._file, self.pool, self._repair).text()
@@ -126,8 +135,8 @@ class ParsedSchema(Parsed):
         maps: Set[str]
         if self._has_edition:
             maps = entries_of(file)
-        elif normalize and not self._is_descriptor and self._source != self._text:
-            # A Java client that normalizes does not count map entries, even if they have blocks. A stored text keeps its own.
+        elif normalize and not self._is_descriptor and not self._keeps_entries():
+            # A Java client that normalizes does not count map entries, even if they have blocks.
             maps = maps_of(file, any_name=True)
             file = moved_last(file, maps | groups_of(file))
         else:

@@ -9,7 +9,6 @@ from array import array
 from collections import Counter
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from importlib import import_module
 from typing import Any, Final, NamedTuple
 
 from raftkafka.schemas.errors import Code, RegistryError
@@ -63,7 +62,7 @@ def write(how: Sequence[Any], documents: list[bytes]) -> list[Any]:
     source, message = how
     if message is not None and source[0] != "PROTOBUF":
         raise RegistryError(Code.BAD_REQUEST, f"Only a Protobuf schema has messages, and this one is {source[0]}")
-    codec = parsed(source).validator if source[0] == "JSON" else _codec(source, message)  # type: ignore[attr-defined]
+    codec = _codec(source, message)
 
     def encoded(document: bytes) -> bytes:
         try:
@@ -71,13 +70,7 @@ def write(how: Sequence[Any], documents: list[bytes]) -> list[Any]:
             value = json.loads(text, parse_float=Decimal, parse_constant=str, object_pairs_hook=_unique)
         except ValueError as error:
             raise ValueError(f"not valid JSON: {error}") from None
-        if source[0] != "JSON":
-            return bytes(codec.write(value if source[0] == "AVRO" else text))
-        text = readable(text)
-        fault = import_module("jsonschema.exceptions").best_match(codec.iter_errors(json.loads(text)))
-        if fault:
-            raise ValueError(f"{fault.json_path}: {fault.message}")
-        return text.encode()
+        return bytes(codec.write(value if source[0] == "AVRO" else text))
 
     return _each(encoded, documents, "")
 

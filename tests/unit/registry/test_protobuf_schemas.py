@@ -159,6 +159,9 @@ def test_the_records_of_an_earlier_text_are_read_as_before_and_never_guessed_in_
     assert "may be Order.Refunded" in of_either.doubt
     assert [write(EARLIER, "{}", each) for each in ("Paid", "Refunded")] == [b"\4\0\0", b"\4\0\4"]
 
+    normalized = EARLIER.replace("Order {\n", 'Order {\n  reserved "old";\n  reserved 9;\n')
+    assert read(normalized, b"\4\0\2\x08\5") == of_either
+
     distinct = EARLIER.replace("refunded = 1", "refunded = 2")
     assert read(distinct, b"\4\0\2\x10\5") == records.Reading("protobuf", '{"refunded":5}', "Order.Refunded")
     three = EARLIER.removesuffix("}\n") + "  message Lost {\n  }\n}\n"
