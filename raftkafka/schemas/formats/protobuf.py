@@ -17,6 +17,7 @@ from typing import Any, Self
 from google.protobuf.descriptor import FileDescriptor
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 from google.protobuf.descriptor_pool import DescriptorPool
+from google.protobuf.empty_pb2 import Empty
 from google.protobuf.message import DecodeError, Message
 from google.protobuf.unknown_fields import UnknownFieldSet
 
@@ -181,7 +182,9 @@ def _lacks_meta(file: FileDescriptorProto, pool: DescriptorPool) -> bool:
 
 
 def _has_undefined_meta(options: Message, pool: DescriptorPool) -> bool:
-    if all(each.field_number != META_NUMBER for each in UnknownFieldSet(options)):  # type: ignore[attr-defined]
+    # To an Empty every field is unknown, whatever extensions this process has loaded.
+    fields = UnknownFieldSet(Empty.FromString(options.SerializeToString()))
+    if all(each.field_number != META_NUMBER for each in fields):  # type: ignore[attr-defined]
         return False
     try:
         pool.FindExtensionByNumber(pool.FindMessageTypeByName(options.DESCRIPTOR.full_name), META_NUMBER)

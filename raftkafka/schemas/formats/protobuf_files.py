@@ -181,7 +181,7 @@ def _file_that_defines(name: str) -> str | None:
 
 @cache
 def _google_types(folder: str) -> dict[str, str]:
-    found = {}
+    found: dict[str, str] = {}
     for stem in _GOOGLE_FILES[folder].split():
         if file := _google_file(f"google/{folder}/{stem}.proto"):
             names = [each.name for each in file.message_type] + [each.name for each in file.enum_type]
