@@ -42,7 +42,8 @@ class Context:
         )
         self.throttle = Throttle(broker=self.broker, clients=clients)
         self.sandbox = sandbox
-        self.decoder = Decoder(RegistryClient(self._ask_registry), sandbox)
+        self.registry = RegistryClient(self._ask_registry)
+        self.decoder = Decoder(self.registry, sandbox)
         self._unwatch = view.watch(self._on_change)
 
     async def admin(self) -> Admin:
@@ -62,7 +63,7 @@ class Context:
             # These samples and schemas were taken with rights that may have been withdrawn. The next request starts new ones.
             self.lag.stop()
             self.throughput.stop()
-            self.decoder = Decoder(RegistryClient(self._ask_registry), self.sandbox)
+            self.decoder = Decoder(self.registry, self.sandbox)
         self.live.changed(changed)
 
 

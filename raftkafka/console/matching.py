@@ -70,7 +70,7 @@ def _json_of(decoded: Decoded | None) -> str | None:
 
 def _missed(decoded: Decoded | None) -> Literal[False] | None:
     """The verdict on a part in which nothing was found."""
-    return None if decoded is not None and decoded.problem is not None else False
+    return None if decoded is not None and decoded.problem is not None and decoded.text is None else False
 
 
 async def _has_field(field: JsonField, raw: bytes | None, decoded: Decoded | None, sandbox: Sandbox) -> bool | None:

@@ -28,6 +28,7 @@ CITIES = ("Lisbon", "서울", "Nairobi")
 BIG = 2**63 - 1
 FIELDS = [{"name": "name", "type": "string"}, {"name": "number", "type": "long"}]
 FORMATS = {"avro": "Avro", "protobuf": "Protobuf", "json": "JSON Schema"}
+PROTO = 'syntax = "proto3"; package shop; message Payment { int32 cents = 1; } message Refund { int32 cents = 1; }'
 
 
 def record(*fields, name="Order"):
@@ -288,3 +289,51 @@ async def test_a_cluster_without_a_registry_says_how_to_get_one(visitor):
     await visitor.open("/schemas")
     assert "schema.registry.listener" in await visitor.card("This cluster has no schema registry").inner_text()
     await visitor.screenshot("off")
+
+
+async def test_the_dialog_encodes_refuses_and_writes_raw_bytes_by_choice(reader):
+    page = reader.page
+    await reader.cluster.create_topic("till", partitions=1)
+    key_id = await register(reader, "till-key", '"string"')
+    value_id = await register(reader, "till-value", PROTO, schemaType="PROTOBUF")
+    reader.expected_statuses = {400}
+    await reader.open("/messages?topic=till")
+    await reader.button("Produce message").click()
+    dialog = page.locator("dialog")
+    value = dialog.get_by_label("Value", exact=True)
+    await dialog.get_by_label("Protobuf message of the value").select_option("shop.Refund")
+    await dialog.get_by_label("Key", exact=True).fill("k")
+    await value.fill('{"euros": 5}')
+    await reader.dialog_button("Produce").click()
+    assert "euros" in await dialog.locator(".problem").inner_text()
+    await reader.screenshot("refused")
+    await value.fill('{"cents": 5}')
+    await reader.dialog_button("Produce and stay").click()
+    await reader.says("at offset 0")
+    await dialog.get_by_label("Value format").select_option("raw")
+    await reader.dialog_button("Produce").click()
+    await reader.says("at offset 1")
+
+    async def stored(offset):
+        path = f"api/v1/topics/till/partitions/0/messages/{offset}"
+        found = await (await page.request.get(reader.url + path)).json()
+        return found["key"]["text"].encode(), found["value"]["text"].encode()
+
+    key = key_id.to_bytes(5) + b"\2k"
+    assert [await stored(0), await stored(1)] == [(key, value_id.to_bytes(5) + b"\2\2\x08\5"), (key, b'{"cents": 5}')]
+    await reader.row("Messages", "0-0").get_by_text("Refund").click()
+    await dialog.get_by_text("shop.Refund").wait_for()
+
+
+async def test_a_schema_that_cannot_be_read_needs_a_choice(reader):
+    page = reader.page
+    await reader.cluster.create_topic("unknown", partitions=1)
+    answer = {"key": {"problem": "denied"}, "value": {"problem": "denied"}}
+    await page.route(re.compile("/topics/unknown/schemas"), lambda route: route.fulfill(json=answer))
+    await reader.open("/topics/unknown")
+    await reader.button("Produce message").click()
+    await reader.dialog_button("Produce").click()
+    await page.get_by_text("Choose the value format.").wait_for()
+    await page.get_by_label("Value format").select_option("raw")
+    await reader.dialog_button("Produce").click()
+    await reader.says("at offset 0")

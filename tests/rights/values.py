@@ -106,6 +106,10 @@ BY_ACTION = {
     "CreatePartitions": {"assignments": None},
     "POST /reassignments": {"assignments": UNKNOWN},
     "POST /topics": {"partitions": 1, "configs": {}},
+    "POST /topics/{topic}/messages": [
+        _each("key_schema value_schema", None),
+        {"key_schema": None, "version": None, "message": None},
+    ],
     "GET /topics": {"offset": None},
     "GET /schemas": {"offset": None},
     "GET /schemas/version": {"version": 1},

@@ -28,7 +28,8 @@ class Readable:
     text: Annotated[str | None, Says("JSON; null if the format is bytes")]
     truncated: bool
     schema_id: int | None
-    problem: Annotated[str | None, Says("why the schema could not be applied")]
+    problem: Annotated[str | None, Says("why the schema could not be applied, or why `text` may be wrong")]
+    message: Annotated[str | None, Says("the full name of the Protobuf message, if its schema has several")] = None
 
 
 @frozen
@@ -58,7 +59,7 @@ class Message:
     timestamp_ms: int
     key: Text | Binary | None
     value: Text | Binary | None
-    headers: Annotated[tuple[tuple[str, Text | Binary | None], ...], Says("at most a hundred")]
+    headers: Annotated[tuple[tuple[str, Text | Binary | None], ...], Says("in a list, at most a hundred")]
     transaction: Annotated[Mark | None, Says("null if it is committed, or not in a transaction")] = None
 
 
@@ -66,7 +67,8 @@ def message(
     partition: int, record: Record, decoded: DecodedRecord, mark: Mark | None, most: int | None = SHOWN_BYTES_MAX
 ) -> Message:
     """`most`: bytes shown of each part; None shows everything."""
-    headers = zip(record.headers[:HEADERS_SHOWN_MAX], decoded.headers, strict=False)
+    shown = record.headers if most is None else record.headers[:HEADERS_SHOWN_MAX]
+    headers = zip(shown, decoded.headers, strict=False)
     return Message(
         partition=partition,
         offset=record.offset,
@@ -107,7 +109,9 @@ def _readable(decoded: Decoded, most: int | None) -> Readable | None:
         return Readable(format="bytes", text=None, truncated=False, schema_id=schema_id, problem=problem)
     whole = decoded.text.encode(errors="backslashreplace")  # JSON may hold half of a surrogate pair
     text, cut = whole[:most].decode(errors="ignore"), most is not None and len(whole) > most
-    return Readable(format=decoded.format, text=text, truncated=cut, schema_id=schema_id, problem=problem)
+    return Readable(
+        format=decoded.format, text=text, truncated=cut, schema_id=schema_id, problem=problem, message=decoded.message
+    )
 
 
 def taken(text: str | None, encoding: str, where: str) -> bytes | None:

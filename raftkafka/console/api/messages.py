@@ -13,6 +13,7 @@ from starlette.types import ASGIApp
 from raftkafka.client.consumer.marking import MarkingConsumer
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.contents import Message, taken
+from raftkafka.console.api.encoding import SchemaChoice, encoded
 from raftkafka.console.api.errors import HttpError
 from raftkafka.console.api.routes import INT32_MAX, Call, EventStream, NoQuery, Routes
 from raftkafka.console.api.schema import Range, Says, Size
@@ -26,6 +27,7 @@ from raftkafka.console.api.selection import (
     partitions_of,
     readable_topic,
 )
+from raftkafka.console.context import Context
 from raftkafka.console.examining import examine
 from raftkafka.console.following import follow
 from raftkafka.console.matching import Filter
@@ -35,6 +37,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.record.iterate import Record
 
 _Exported = Annotated[str | None, Says("ignored; a line of the console's export may have it")]
+_Encoded = Annotated[SchemaChoice | None, Says("with a schema, the text is JSON, whatever `encoding` says")]
 
 
 @frozen
@@ -57,8 +60,12 @@ class NewMessage:
     encoding: Annotated[Literal["text", "base64"], Says("the encoding of the key, the value and header values")] = (
         "text"
     )
+    key_schema: _Encoded = None
+    value_schema: _Encoded = None
     decoded_key: _Exported = None
     decoded_value: _Exported = None
+    key_message: _Exported = None
+    value_message: _Exported = None
     transaction: _Exported = None
 
 
@@ -158,7 +165,19 @@ async def produce_message(call: Call[NoQuery, NewMessage]) -> Written:
     headers = [
         (name, taken(value, new.encoding, f"body.headers[{at}][1]")) for at, (name, value) in enumerate(new.headers)
     ]
-    key, value = taken(new.key, new.encoding, "body.key"), taken(new.value, new.encoding, "body.value")
+    key = await _bytes_of(context, "key", new.key, new.encoding, new.key_schema)
+    value = await _bytes_of(context, "value", new.value, new.encoding, new.value_schema)
+    # Deserializers prefer these headers to the new prefix.
+    outdated = {"__key_schema_id": new.key_schema, "__value_schema_id": new.value_schema}
+    headers = [(name, content) for name, content in headers if outdated.get(name) is None]
     async with context.clients.writer() as producer:
         written = await producer.send(topic, value, key=key, partition=new.partition, headers=headers)
     return Written(partition=written.partition, offset=written.offset, timestamp_ms=written.timestamp_ms)
+
+
+async def _bytes_of(
+    context: Context, part: str, text: str | None, encoding: str, schema: SchemaChoice | None
+) -> bytes | None:
+    if schema is None:
+        return taken(text, encoding, f"body.{part}")
+    return await encoded(context, part, text, schema)

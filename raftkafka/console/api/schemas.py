@@ -17,12 +17,12 @@ from raftkafka.console.api.routes import INT32_MAX, Call, Route
 from raftkafka.console.api.schema import Range, Says, Size
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.schemas.client import RegistryClient
 from raftkafka.schemas.errors import RegistryError
 
 PAGE_MAX: Final = 5_000
 _T = TypeVar("_T")
 _REFUSALS: Final = {
+    400: (HTTPStatus.BAD_REQUEST, ErrorCode.INVALID_REQUEST.name),
     403: (HTTPStatus.FORBIDDEN, "SUBJECT_AUTHORIZATION_FAILED"),
     404: (HTTPStatus.NOT_FOUND, ErrorCode.RESOURCE_NOT_FOUND.name),
     422: (HTTPStatus.BAD_REQUEST, ErrorCode.INVALID_REQUEST.name),
@@ -115,11 +115,15 @@ def _version(found: Any) -> SubjectVersion:
     return SubjectVersion(subject=found["subject"], version=found["version"])
 
 
+def refusal_of(error: RegistryError) -> HttpError:
+    return HttpError(*_REFUSALS.get(error.code.status, _UNAVAILABLE), str(error))
+
+
 async def _ask(call: Call[Any, None], target: str, read: Callable[[Any], _T]) -> _T:
     try:
-        return read(await RegistryClient((await call.context.admin()).ask_registry).call("GET", target))
+        return read(await call.context.registry.call("GET", target))
     except RegistryError as error:
-        raise HttpError(*_REFUSALS.get(error.code.status, _UNAVAILABLE), str(error)) from error
+        raise refusal_of(error) from error
     except (LookupError, TypeError, AttributeError) as error:
         raise HttpError(*_UNAVAILABLE, f"the answer to GET {target} is not that of a schema registry") from error
 

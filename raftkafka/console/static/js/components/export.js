@@ -11,6 +11,7 @@ import { t } from "../i18n/texts.js";
 
 const BYTE_ORDER_MARK = "\uFEFF"; // without it, Excel does not read UTF-8
 const FORMULA = /^[=+\-@\t\r]/;
+const LISTED_HEADERS = 100;
 
 const isText = (part) => part === null || typeof part.text === "string";
 const base64 = (part) => part.base64 ?? btoa(Array.from(octets(part), (each) => String.fromCharCode(each)).join(""));
@@ -22,6 +23,8 @@ export const isCut = (part) => part?.truncated || part?.decoded?.truncated;
 const EXTRAS = Object.entries({
   decoded_key: ({ key }) => (hasSchema(key) ? key.decoded.text : null),
   decoded_value: ({ value }) => (hasSchema(value) ? value.decoded.text : null),
+  key_message: ({ key }) => key?.decoded?.message ?? null,
+  value_message: ({ value }) => value?.decoded?.message ?? null,
   transaction: ({ transaction }) => transaction ?? null,
 });
 const extras = (messages) => EXTRAS.filter(([, read]) => messages.some((each) => read(each) !== null));
@@ -54,9 +57,9 @@ export function toJsonLine(message) {
   return JSON.stringify({ partition, offset, timestamp_ms, key: written(key), value: written(value), headers: headers.map(([name, part]) => [name, written(part)]), encoding, ...Object.fromEntries(extras([message]).map(([name, read]) => [name, read(message)])) });
 }
 
-/** The message with all its bytes: a list has only the beginning of large ones. */
+/** The message with all its bytes: a list has only the beginning of large ones, and their first headers. */
 export async function whole(topic, message) {
-  if (!parts(message).some(isCut)) return message;
+  if (!parts(message).some(isCut) && message.headers.length !== LISTED_HEADERS) return message;
   return get(`/topics/${segment(topic)}/partitions/${message.partition}/messages/${message.offset}`);
 }
 

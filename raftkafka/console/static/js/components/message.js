@@ -22,7 +22,8 @@ export function preview(part, pattern = null) {
   if (text === null) return h("span.muted", { title: reason }, t("message.binary", { size: bytes(part.size) }), reason ? h("span.warn", {}, ` · ${reason}`) : null);
   const at = pattern === null ? 0 : text.search(pattern);
   const start = at > 2 * BEFORE_MATCH ? at - BEFORE_MATCH : 0;
-  return h("span", { title: text.slice(0, PREVIEW_CHARACTERS) }, start ? "…" : null, marked(text.slice(start, start + PREVIEW_CHARACTERS), pattern));
+  const message = part.decoded?.message;
+  return h("span", { title: text.slice(0, PREVIEW_CHARACTERS) }, message ? h(reason ? "span.warn" : "span.muted", { title: reason ?? message }, `${message.split(".").at(-1)} `) : null, start ? "…" : null, marked(text.slice(start, start + PREVIEW_CHARACTERS), pattern));
 }
 
 export const transactionPill = ({ transaction }) => (transaction ? pill(t(`message.transaction.${transaction}`), transaction === "open" ? "warn" : "bad") : null);
@@ -56,7 +57,7 @@ export function showMessage(topic, message, onResent = () => {}, patterns = {}) 
         message.headers.map(([name, part]) => [h("dt.mono", {}, marked(name, patterns.headers)), h("dd", {}, payload(part, patterns.headers, true))])),
       h("h3", {}, t("value"), " ", h("span.small.muted", {}, message.value === null ? "" : bytes(message.value.size))),
       value,
-      h("div.bar", {}, button(t("copy.value"), () => copied(({ value: part }) => (part === null ? "" : (part.decoded?.format === "json" ? part.text : readable(part)) ?? part.text ?? part.base64))), button(t("copy.message"), () => copied(toJsonLine)),
+      h("div.bar", {}, button(t("copy.value"), () => copied(({ value: part }) => (part === null ? "" : (part.decoded?.format === "json" ? part.text : named(part)) ?? part.text ?? part.base64))), button(t("copy.message"), () => copied(toJsonLine)),
         button(t("resend.action"), () => resend(topic, message, () => {
           opened.close();
           onResent();
@@ -65,11 +66,19 @@ export function showMessage(topic, message, onResent = () => {}, patterns = {}) 
   });
 }
 
-/** The format and the schema of a key or value, or the reason why it is shown as bytes. */
+/** The text with the name of its Protobuf message, as the encoder reads it. Without that, a copy could become another message. */
+function named(part) {
+  const text = readable(part);
+  if (!part.decoded?.message) return text;
+  const members = text.startsWith("{") ? text.slice(1, -1) : `"@value":${text}`;
+  return `{"@message":${JSON.stringify(part.decoded.message)}${members ? "," : ""}${members}}`;
+}
+
+/** The format and the schema of a key or value, and why it is shown as bytes or may differ from what was sent. */
 function origin(part) {
-  const { format = "json", schema_id: id, problem: reason } = part?.decoded ?? {};
+  const { format = "json", schema_id: id, problem: reason, message = null } = part?.decoded ?? {};
   if (format === "json" && !reason) return null;
-  return h("div.bar", {}, reason ? h("span.warn", {}, t("message.undecoded", { reason })) : format !== "bytes" && formatPill(format), id === null ? null : h("a", { href: `#/schemas/ids/${id}` }, t("schemas.numbered", { id })));
+  return h("div.bar", {}, format === "bytes" ? h("span.warn", {}, t("message.undecoded", { reason })) : formatPill(format), message === null ? null : h("code", {}, message), id === null ? null : h("a", { href: `#/schemas/ids/${id}` }, t("schemas.numbered", { id })), reason && format !== "bytes" ? h("span.warn", {}, reason) : null);
 }
 
 /** Shows every applicable view of the bytes, or only the best one if `small`. Hex always shows the stored bytes. */

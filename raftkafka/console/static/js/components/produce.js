@@ -1,14 +1,15 @@
 // The dialog that writes one message.
 
 import { field } from "./parts.js";
-import { h } from "../dom.js";
+import { h, put } from "../dom.js";
 import { openDialog } from "./dialog.js";
 import { post, segment } from "../api.js";
 import { say } from "./notice.js";
+import { schemaChoices } from "./produce_schemas.js";
 import { t } from "../i18n/texts.js";
 
-/** `partitions`: how many the topic has. `onDone({partition, offset, timestamp_ms})` after each message. */
-export function produce(topic, partitions, onDone = () => {}) {
+/** `partitions`: how many the topic has. `onDone({partition, offset, timestamp_ms})` after each message. `shown`: messages of the topic. */
+export function produce(topic, partitions, onDone = () => {}, shown = []) {
   const auto = [["", t("produce.by_key")]];
   const partition = field(t("partition"), { options: [...auto, ...Array.from({ length: partitions }, (_, each) => [each, String(each)])] });
   const encoding = field(t("produce.encoding"), { options: [["text", t("produce.text")], ["base64", "Base64"]] });
@@ -18,11 +19,14 @@ export function produce(topic, partitions, onDone = () => {}) {
   const tombstone = h("input", { type: "checkbox", onchange: () => {
     value.input.disabled = tombstone.checked;
   } });
+  const schemas = schemaChoices(topic, shown, () => put(encoding.querySelector("label"), t("produce.raw_encoding")));
   const send = async () => {
+    const typed = { key: key.input.value === "" ? null : key.input.value, value: tombstone.checked ? null : value.input.value };
     const placed = await post(`/topics/${segment(topic)}/messages`, {
       partition: partition.input.value === "" ? null : Number(partition.input.value),
-      key: key.input.value === "" ? null : key.input.value,
-      value: tombstone.checked ? null : value.input.value,
+      ...typed,
+      key_schema: typed.key === null ? null : await schemas.chosen("key"),
+      value_schema: typed.value === null ? null : await schemas.chosen("value"),
       headers: headerLines(headers.input.value),
       encoding: encoding.input.value,
     });
@@ -32,7 +36,7 @@ export function produce(topic, partitions, onDone = () => {}) {
   openDialog({
     title: t("produce.title", { topic }),
     wide: true,
-    body: [h("div.fields", {}, partition, encoding, key), value, h("label.check", {}, tombstone, t("produce.null")), headers],
+    body: [h("div.fields", {}, partition, encoding, key), schemas.element, value, h("label.check", {}, tombstone, t("produce.null")), headers],
     actions: [{ label: t("produce.send"), kind: "primary", run: send }, { label: t("produce.send_more"), run: async () => {
       await send();
       return false;

@@ -152,7 +152,7 @@ export async function open({ root, query, signal, title }) {
   put(root, head(t("nav.messages"), { actions: [button(t("produce.action"), async () => {
     try {
       const topic = await get(`/topics/${segment(form.topic())}`, {}, signal);
-      produce(form.topic(), topic.partitions.length, () => !follow.on && search());
+      produce(form.topic(), topic.partitions.length, () => !follow.on && search(), state.topic === form.topic() ? state.rows : []);
     } catch (error) {
       if (error.name !== "AbortError") put(line, problem(error));
     }
