@@ -40,12 +40,7 @@ def read(source: Sequence[Any] | None, bodies: list[bytes]) -> list[Any]:
     codec = None if source[0] == "JSON" else _codec(source)
 
     def decoded(body: bytes) -> tuple[Any, ...]:
-        if codec is None:
-            found = _json_reading(body)
-        elif form == "protobuf":
-            found = codec.reading(body)
-        else:
-            return form, codec.read(body)
+        found = _json_reading(body) if codec is None else codec.reading(body)
         return tuple(found) if any(found[2:]) else found[:2]
 
     return _each(decoded, bodies, f"The bytes do not fit their {form} schema: ")
