@@ -35,10 +35,15 @@ async def new_partition(scene: Scene, *configs: tuple[str, str]) -> dict[str, An
 
 
 async def fetch(scene: Scene, timestamp: int = -2, **fields: int) -> Fetch:
-    """From the start of each log, or from its end with `timestamp` -1."""
+    """One batch from the start of each log, or from its end with `timestamp` -1.
+
+    Earlier rows may have written more batches, and a connection's first response has no room for all of them.
+    """
     found = (await scene.operator.ask(list_offsets(scene.partitions(), timestamp)))["partitions"]
+    size = len(batch(scene))
     rows = [
-        FetchPartition(topic_id=at["topic_id"], partition=at["partition"], fetch_offset=at["offset"]) for at in found
+        FetchPartition(topic_id=at["topic_id"], partition=at["partition"], fetch_offset=at["offset"], max_bytes=size)
+        for at in found
     ]
     return Fetch(partitions=tuple(rows), **fields)
 
