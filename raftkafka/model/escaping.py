@@ -67,3 +67,8 @@ def _octal(character: str) -> str:
     is_raw_byte = "\udc80" <= character <= "\udcff"
     encoded = character.encode(errors="surrogateescape" if is_raw_byte else "surrogatepass")
     return "".join([f"\\{byte:03o}" for byte in encoded])
+
+
+def lone_surrogate(error: UnicodeEncodeError) -> str:
+    """Why a string has no UTF-8."""
+    return f"\\u{ord(error.object[error.start]):04x} is half of a surrogate pair, which UTF-8 cannot hold"

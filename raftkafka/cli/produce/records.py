@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from raftkafka.client.types import Headers
+from raftkafka.model.escaping import lone_surrogate
 
 if TYPE_CHECKING:
     from raftkafka.schemas.encoder import Encoder, Origin
@@ -75,6 +76,8 @@ class Drafts:
                     continue
                 if draft := self._document(line) if self._documents else self._split(line):
                     drafts.append(draft)
+        except UnicodeEncodeError as error:
+            problem = f"line {self._lines}: {lone_surrogate(error)}"
         except (ValueError, RecursionError) as error:
             why = (
                 f"not JSON: {error.msg} at column {error.pos + 1}" if isinstance(error, json.JSONDecodeError) else error
@@ -126,7 +129,8 @@ class Drafts:
             if is_raw and f"{name}_decoded" in document and document.get(f"{name}_format") != "text":
                 if (doubt := document.get(f"{name}_problem")) is not None:
                     raise ValueError(f'"{name}_decoded" may differ from the record. {doubt}')
-                setattr(draft, name, _json(document[f"{name}_decoded"]).encode())
+                # A JSON record can have a lone surrogate as an escape.
+                setattr(draft, name, _json(document[f"{name}_decoded"]).encode(errors="backslashreplace"))
             elif f"{name}_base64" in document:
                 raise ValueError(f"the {name} is binary, and a subject needs JSON, as from `rk consume --decode`")
             elif given is not None:

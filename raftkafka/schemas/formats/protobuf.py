@@ -34,6 +34,7 @@ from raftkafka.schemas.formats.protobuf_indexes import (
     maps_of,
     messages_of,
     moved_last,
+    shifted,
     trailing,
 )
 from raftkafka.schemas.formats.protobuf_meaning import Meaning
@@ -113,6 +114,13 @@ class ParsedSchema(Parsed):
         if self._is_descriptor or as_protoc == counted or not self._was_printed_here():
             return [counted]
         return [as_protoc, indexes_of(self._file, without=self._implicit)]
+
+    def shifted(self, path: tuple[int, ...]) -> list[str]:
+        """What a path may mean to a writer that takes the id of a text, but counts the messages of its own descriptor.
+
+        Python does so with `use.latest.version`. The stored text does not tell where that descriptor has its maps.
+        """
+        return [] if self._has_edition else shifted(self._file, self._implicit, path)
 
     def _keeps_entries(self) -> bool:
         """Whether the source is a stored text with blocks for map entries, which its writers count."""

@@ -8,7 +8,7 @@ Both counts agree if the implicit messages come last, so the registry stores and
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Set
+from collections.abc import Iterable, Iterator, Sequence, Set
 from typing import Any, Final
 
 from google.protobuf.descriptor_pb2 import DescriptorProto, EnumDescriptorProto, FileDescriptorProto
@@ -118,6 +118,23 @@ def indexes_of(file: FileDescriptorProto, *, without: Set[str] = frozenset()) ->
 
     visit((), scope_of(file), file.message_type)
     return found
+
+
+def shifted(file: FileDescriptorProto, implicit: Set[str], path: tuple[int, ...]) -> list[str]:
+    """The messages that a path can name for a writer whose descriptor has the implicit messages at earlier places."""
+
+    def visit(rest: tuple[int, ...], scope: str, messages: Sequence[DescriptorProto]) -> Iterator[str]:
+        shift_max = sum(scope + each.name in implicit for each in messages)
+        for at, each in enumerate(messages):
+            name = scope + each.name
+            if name in implicit or each.options.map_entry or not at <= rest[0] <= at + shift_max:
+                continue
+            if len(rest) == 1:
+                yield name.removeprefix(".")
+            else:
+                yield from visit(rest[1:], f"{name}.", each.nested_type)
+
+    return list(visit(path, scope_of(file), file.message_type)) if path else []
 
 
 def _scopes(file: FileDescriptorProto) -> Iterator[tuple[str, Any]]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from io import BytesIO
 from typing import Any, NamedTuple
@@ -36,6 +36,7 @@ class Codec:
         self._pool = schema.pool
         self._package = as_written(schema.descriptor.package)
         self._countings: list[Indexes] = schema.countings
+        self._shifted: Callable[[tuple[int, ...]], list[str]] = schema.shifted
         self._filler = Filler(self._pool)
         self.names: dict[str, str] = {as_written(name): name for name in self._countings[0].values()}
         """The name in the pool of each message, by its full name in the text. The first message is first."""
@@ -89,18 +90,26 @@ class Codec:
         path, content = _split(body)
         names = list(dict.fromkeys(each[path] for each in self._countings if path in each))
         if len(names) == 1:
-            return [self._attempt(names[0], content)]
+            return self._counted(names[0], path, content)
+        names = names or self._shifted(path)
         if names:
             attempts = self._possible(names, content)
-            exact = [each for each in attempts if not each.has_unknown_fields]
-            return exact or attempts or [self._attempt(names[0], content)]
+            return _exact(attempts) or attempts or [self._attempt(names[0], content)]
         # KafkaJS writes no indexes. Its default is the first message, and a field cannot begin with a byte below 8.
         if body[:1] >= b"\x08":
             for candidates in ([self._first], self.names.values()):
-                exact = [each for each in self._possible(candidates, body) if not each.has_unknown_fields]
+                exact = _exact(self._possible(candidates, body))
                 if len(exact) == 1:
                     return exact
         raise ValueError("their message indexes name no message")
+
+    def _counted(self, name: str, path: tuple[int, ...], content: bytes) -> list[_Attempt]:
+        """The message that the path names. Unless it fits, those that fit for a writer with shifted indexes precede it."""
+        attempts = self._possible([name], content)
+        if _exact(attempts):
+            return attempts
+        better = _exact(self._possible([each for each in self._shifted(path) if each != name], content))
+        return [*better, *attempts] or [self._attempt(name, content)]
 
     def _possible(self, names: Iterable[str], content: bytes) -> list[_Attempt]:
         attempts = []
@@ -141,15 +150,25 @@ class Codec:
         return name
 
     def _path_of(self, name: str) -> tuple[int, ...]:
-        """A path that no reader takes for another message. Java's comes first: only its readers depend on the path."""
-        for counting in reversed(self._countings):
-            for path, each in counting.items():
-                if each == name and all(other.get(path, name) == name for other in self._countings):
-                    return path
+        """A path that no reader takes for another message.
+
+        Java's comes first, because its readers depend on the path. Python's need only find something at its end, and
+        they do if both count the enclosing message alike.
+        """
+        paths = [path for counting in self._countings for path, each in counting.items() if each == name]
+        if paths[0][:-1] == paths[-1][:-1]:
+            paths.reverse()
+        for path in paths:
+            if all(counting.get(path, name) == name for counting in self._countings):
+                return path
         raise ValueError(
             f"Java and other clients count the messages of this schema differently, and each index of {as_written(name)} "
             "names another message for one of them; register a new version of the schema"
         )
+
+
+def _exact(attempts: list[_Attempt]) -> list[_Attempt]:
+    return [each for each in attempts if not each.has_unknown_fields]
 
 
 def _split(body: bytes) -> tuple[tuple[int, ...], bytes]:

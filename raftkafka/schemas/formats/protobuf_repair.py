@@ -73,6 +73,7 @@ class Repair:
 
         is_proto3 = any(each.words[0] == "syntax" and "proto3" in each.words[-1] for each in top)
         for each in list(self._file.walk()):
+            _check_reserved(each)
             self._mend_names(each)
             self._mend_options(each)
             if each.words[0] == "enum" and each.body is not None:
@@ -189,6 +190,15 @@ class Repair:
     def _note(self, statement: Statement, fact: str) -> None:
         self.notes.append(f"{_path_of(statement)}: {fact}")
         self.is_faithful = False
+
+
+def _check_reserved(statement: Statement) -> None:
+    """Wire takes only strings and ranges. An enum value or the type of a field may have the keyword as its name."""
+    keyword, *words = statement.words
+    if keyword != "reserved" or "=" in words:
+        return
+    if not all(is_string(each) or each in (",", "to", "max") or each.lstrip("-")[:1].isdigit() for each in words):
+        raise ValueError("a reserved name has no quotes")
 
 
 def _lines_of(statement: Statement) -> Iterator[_Line]:

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from google.protobuf.message_factory import GetMessageClass
 
+from raftkafka.model.escaping import lone_surrogate
 from raftkafka.schemas.formats.protobuf_syntax import as_written
 
 UNKNOWN_FIELDS: Final = "@unknown_fields"
@@ -191,7 +192,7 @@ def _scalar(field: Any, value: Any, path: str) -> Any:
         if field.type == field.TYPE_BYTES:
             return _bytes(_of_type(value, str, "Base64"))
         if field.type == field.TYPE_STRING:
-            return _of_type(value, str, "a string of valid UTF-8").encode().decode()  # refuses a lone surrogate
+            return _string(_of_type(value, str, "a string of valid UTF-8"))
         bits = 32 if field.cpp_type in (field.CPPTYPE_INT32, field.CPPTYPE_UINT32) else 64
         return _integer(value, bits, is_signed=field.cpp_type in (field.CPPTYPE_INT32, field.CPPTYPE_INT64))
     except ValueError as error:
@@ -228,6 +229,14 @@ def _float(value: Any, *, is_single: bool) -> float:
     if number.is_finite() and not math.isfinite(nearest):
         raise ValueError(f"{number} is out of range")
     return nearest
+
+
+def _string(text: str) -> str:
+    try:
+        text.encode()
+    except UnicodeEncodeError as error:
+        raise ValueError(lone_surrogate(error)) from None
+    return text
 
 
 def _bytes(text: str) -> bytes:

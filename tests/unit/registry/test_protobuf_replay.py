@@ -191,3 +191,10 @@ def test_the_encoder_neither_rounds_nor_skips():
     choice = P3 + "message M { oneof o { bool a = 1; bool b = 2; } bool c_d = 3; }"
     assert "choose one" in write(choice, '{"a":true,"b":true}')
     assert "choose one" in write(choice, '{"c_d":true,"cD":false}')
+
+
+async def test_a_lone_surrogate_stays_an_escape_in_json_and_is_refused_elsewhere():
+    assert await produced(4, await consumed(4, rb'["\ud800"]')) == rb'["\ud800"]'
+    reason = r"\ud800 is half of a surrogate pair, which UTF-8 cannot hold"
+    assert await produced(2, rb'{"value":"\ud800"}') == f"line 1: {reason}"
+    assert (await produced(2, rb'{"order":"\ud800"}', documents=False)).endswith(f"$.order: {reason}")

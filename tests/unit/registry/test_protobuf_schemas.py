@@ -220,9 +220,10 @@ def test_a_reference_may_have_another_name_than_its_import():
         ("message M { bool a = 1; bool a = 2; }", "already defined"),
         ("enum E { A = 0; A = 1; }", "already defined"),
         ("message M { bool a = 1 }", "Expected"),
+        ("message M { reserved old; }", "string literals"),
         ("message M { bool a = 1; } /* open", "comment"),
     ],
-    ids=range(7),
+    ids=range(8),
 )
 def test_a_schema_that_cannot_be_read_is_still_refused(text, reason):
     with pytest.raises(InvalidSchemaError, match=reason):
