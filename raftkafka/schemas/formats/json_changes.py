@@ -13,7 +13,7 @@ from typing import Final
 from raftkafka.schemas.formats import Problem
 from raftkafka.schemas.formats.json_bounds import missing_symbols, tightened
 from raftkafka.schemas.formats.json_nodes import ANY, UNIONS, Node
-from raftkafka.schemas.formats.json_overlap import Overlaps, narrowed
+from raftkafka.schemas.formats.json_overlap import Overlaps, narrowed, outside
 from raftkafka.schemas.formats.json_patterns import exclude_each_other, matches
 
 _NAME: Final = Node("string")
@@ -58,9 +58,7 @@ class Comparison:
                 yield from self.problems(writer, each)
         elif _is_condition(reader):
             yield from self._condition(writer, reader)
-        elif (
-            _has_condition(writer) and all(map(_is_condition, writer.parts[1:])) and not _is_condition(writer.parts[0])
-        ):
+        elif _adds_only_conditions(writer) and reader.kind not in UNIONS:  # an operand may have the conditions too
             yield from self.problems(writer.parts[0], reader)
         elif {*kinds} & {*UNIONS, "allOf"}:
             problem = self._combined(writer, reader)
@@ -139,7 +137,7 @@ class Comparison:
         """Whether the operand refuses all values of the writer. Most operands are unchanged, and keep their place."""
         if place < len(rivals) and self._accepts(operand, rivals[place]):
             return True
-        if self._are_disjoint(writer, operand):
+        if self._are_disjoint(outside(writer, rivals), operand):
             return True
         shared = self._narrowed.setdefault((operand, writer), narrowed(operand, writer))
         return any(self._accepts(shared, each) for each in rivals)
@@ -213,6 +211,8 @@ class Comparison:
             yield Problem(f"ADDITIONAL_{plural}_NARROWED", path)
         else:
             yield from found
+        if reader.unevaluated not in (None, writer.unevaluated):
+            yield Problem("CONDITION_CHANGED", "/unevaluatedProperties", "the effect cannot be compared")
 
     def _patterns(self, writer: Node, reader: Node) -> Iterator[Problem]:
         """The properties that only a pattern declares."""
@@ -275,3 +275,8 @@ def _is_condition(node: Node) -> bool:
 
 def _has_condition(node: Node) -> bool:
     return node.kind == "allOf" and any(map(_is_condition, node.parts))
+
+
+def _adds_only_conditions(node: Node) -> bool:
+    """Whether all parts but the first are conditions."""
+    return _has_condition(node) and all(map(_is_condition, node.parts[1:])) and not _is_condition(node.parts[0])

@@ -25,6 +25,10 @@ _IMPLIED_BY: Final = {
 }
 _DRAFT_3: Final = ("extends", "disallow", "divisibleBy")
 _EVALUATE_ITEMS: Final = ("$ref", "allOf", "anyOf", "oneOf", "if", "contains")
+_EVALUATE_PROPERTIES: Final = (
+    *("$ref", "allOf", "anyOf", "oneOf", "if", "then", "else", "dependentSchemas"),
+    *("properties", "patternProperties", "unevaluatedProperties"),
+)
 
 
 class Graph:
@@ -152,7 +156,10 @@ class Graph:
         node.patterns = {key: self._child(each, resolver) for key, each in schema.get("patternProperties", {}).items()}
         node.rest = self._child(_first_of(schema, "additionalProperties", "unevaluatedProperties"), resolver)
         if "unevaluatedProperties" in schema and "additionalProperties" not in schema:
+            own = node.rest.target
             self._add_evaluated(node, schema, resolver, is_certain=True, seen=set())
+            if node.rest is ANY and own.kind != "any":
+                node.unevaluated = comparable([schema.get(key) for key in _EVALUATE_PROPERTIES])
         if "propertyNames" in schema:
             node.names = self._guarded(schema["propertyNames"], resolver)
         for key in _DEPENDENCIES:

@@ -35,6 +35,8 @@ class Node:
     """The properties that an object must have if it has the property."""
     rest: Node | None = None
     """The schema of the remaining properties or items."""
+    unevaluated: str | None = None
+    """Set if `rest` is too wide, because `unevaluatedProperties` applies only to some objects: the text that decides it."""
     names: Node | None = None
     contains: Node | None = None
     is_implied: bool = False

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.schemas.formats.json_nodes import TYPES, UNIONS, Node
+from raftkafka.schemas.formats.json_nodes import NEVER, TYPES, UNIONS, Node
 from raftkafka.schemas.formats.json_text import is_number
 
 
@@ -60,6 +60,20 @@ def narrowed(node: Node, within: Node) -> Node:
         return node
     members = {name: each for name, each in node.members.items() if not within.forbids(name)}
     return replace(node, members=members, is_implied=node.is_implied and within.is_implied)
+
+
+def outside(node: Node, rivals: list[Node]) -> Node:
+    """A node that allows at least the values of `node` that meet no rival.
+
+    A rival that has only the keywords of a type, and does not demand it, is met by all values of other types.
+    """
+    node = node.target
+    families = {_family(each.target) for each in rivals if each.target.is_implied}
+    if node.kind not in TYPES or not families:
+        return node
+    if node.is_implied:
+        return replace(node, is_implied=False) if _family(node) in families else node
+    return node if families == {_family(node)} else NEVER
 
 
 def _family(node: Node) -> str:

@@ -23,6 +23,8 @@ TEXT, INTEGER, NUMBER, NULL, OBJECT, ARRAY = (
 )
 CLOSED = OBJECT | {"additionalProperties": False}
 NEEDS_A, NEEDS_B = {"required": ["a"]}, {"required": ["b"]}
+IF_A_THEN_B = {"if": NEEDS_A, "then": NEEDS_B}
+OVERLAP = "ONE_OF_OPERANDS_OVERLAP"
 TO_X = {"$ref": "#/definitions/x"}
 
 
@@ -141,6 +143,11 @@ def event(name, **more):
     return OBJECT | having(a={"const": name}, **more) | NEEDS_A
 
 
+def variant(name):
+    """It leaves its type to the schema around it."""
+    return having(a={"const": name}) | NEEDS_A
+
+
 @pytest.mark.parametrize(
     ("writer", "reader", "problem"),
     [
@@ -158,13 +165,23 @@ def event(name, **more):
         (OBJECT, OBJECT | {"if": NEEDS_A, "then": NEEDS_B}, "CONDITION_CHANGED"),
         (OBJECT | {"if": NEEDS_A, "then": NEEDS_B}, OBJECT, ""),
         (CLOSED, CLOSED | having(a=TEXT, b=TEXT) | {"if": NEEDS_A, "then": NEEDS_B}, ""),
-        (INTEGER, {"oneOf": [INTEGER, NUMBER]}, "ONE_OF_OPERANDS_OVERLAP"),
-        ({"oneOf": [event("x"), NULL]}, {"oneOf": [event("x"), NULL, OBJECT]}, "ONE_OF_OPERANDS_OVERLAP"),
+        (OBJECT | IF_A_THEN_B, {"oneOf": [NULL, OBJECT | IF_A_THEN_B]}, ""),
+        (OBJECT | IF_A_THEN_B, {"anyOf": [NULL, OBJECT | {"if": NEEDS_B, "then": NEEDS_A}]}, "TYPE_CHANGED"),
+        (OBJECT | {"oneOf": [variant("x"), variant("y")]}, OBJECT | {"oneOf": [*map(variant, "xyz")]}, ""),
+        ({"oneOf": [variant("x"), event("y")]}, {"oneOf": [variant("x"), event("y"), variant("z")]}, OVERLAP),
+        ({"oneOf": [NULL, having(a=INTEGER)]}, {"oneOf": [NULL, having(a=NUMBER)]}, ""),
+        (INTEGER, {"oneOf": [INTEGER, NUMBER]}, OVERLAP),
+        ({"oneOf": [event("x"), NULL]}, {"oneOf": [event("x"), NULL, OBJECT]}, OVERLAP),
         ({"oneOf": [event("x"), NULL]}, {"oneOf": [event("y"), event("x"), NULL]}, ""),
         (
             {"oneOf": [CLOSED | having(a=TEXT), CLOSED | having(b=TEXT)]},
             {"oneOf": [CLOSED | having(a=TEXT, c=TEXT), CLOSED | having(b=TEXT), CLOSED | having(d=TEXT)]},
             "",
+        ),
+        (
+            D20 | {"anyOf": [{"additionalProperties": NULL}, OBJECT], "unevaluatedProperties": NUMBER},
+            D20 | {"anyOf": [{"additionalProperties": NULL}, OBJECT], "unevaluatedProperties": INTEGER},
+            "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
         ),
         (D7 | OBJECT | {"unevaluatedProperties": False}, having(a=TEXT), "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL"),
         (
