@@ -37,7 +37,7 @@ def logical_type(node: Json) -> str | None:
 def shown(name: str, node: Json, value: Any) -> str | None:
     """The JSON of a stored value, or None if it is best shown as it is stored."""
     with suppress(OverflowError):
-        if name == "decimal" and len(value) <= _DECIMAL_BYTES_MAX:
+        if name == "decimal" and len(value) <= _DECIMAL_BYTES_MAX and not _stays_bytes(node, value):
             return f"{Decimal(int.from_bytes(value, signed=True)).scaleb(-node.get('scale', 0), _EXACT):f}"
         if name == "uuid" and isinstance(value, bytes):
             return f'"{UUID(bytes=value)}"'
@@ -76,15 +76,34 @@ def _stored_decimal(node: Json, value: Any) -> str:
     precision = node.get("precision")
     if isinstance(value, str) and len(value) > _DECIMAL_BYTES_MAX:  # The bytes that are shown may look like digits.
         raise ValueError("expected a decimal as a number, because this string is too long")
+    with suppress(UnicodeEncodeError):
+        if isinstance(value, str) and _stays_bytes(node, value.encode("latin-1")):
+            return value
     with suppress(ArithmeticError, ValueError):
         exact = Decimal(str(value)).quantize(Decimal(1).scaleb(-scale), context=_EXACT)
         unscaled = exact.scaleb(scale, _EXACT)
         if not isinstance(precision, int) or unscaled.adjusted() < precision:
             number = int(unscaled)
-            # The fewest bytes, as Java writes them: the bytes of a key decide its partition.
-            size = node["size"] if node["type"] == "fixed" else max(number, ~number).bit_length() // 8 + 1
+            size = node["size"] if node["type"] == "fixed" else _fewest_bytes(number)
             return number.to_bytes(size, signed=True).decode("latin-1")
     raise ValueError(f"expected a decimal with at most {precision} digits, {scale} of them after the point")
+
+
+def _fewest_bytes(number: int) -> int:
+    """The size in which Java writes an unscaled number. The bytes of a key decide its partition."""
+    return max(number, ~number).bit_length() // 8 + 1
+
+
+def _stays_bytes(node: Json, content: bytes) -> bool:
+    """Avro takes an invalid decimal for plain bytes, so a number may stand for them only if it gives them back.
+
+    Bytes that stay are empty or begin with 0 or 255, so they never look like digits.
+    """
+    precision = node.get("precision")
+    is_valid = isinstance(precision, int) and precision >= max(1, node.get("scale", 0))
+    if is_valid or node["type"] == "fixed":
+        return False
+    return len(content) != _fewest_bytes(int.from_bytes(content, signed=True))
 
 
 def _stored_time(name: str, node: Json, text: str) -> int:

@@ -112,6 +112,7 @@ class Writer:
             loss_before = self._loss
             choices = []
             refusals = []
+            remarks = []
             for at, each in _attempts(value, names, is_default=path.startswith(_DEFAULT)):
                 is_named = each is not value
                 self._loss = 0
@@ -119,17 +120,26 @@ class Writer:
                     content = self.write(each, branches[at], path)
                 except ValueError as error:
                     refusals.append((is_named, str(error)))
+                    if self._is_logical_for(each, branches[at]):
+                        remarks.append(f"as {names[at]}: {str(error).removeprefix(f'{path}: ')}")
                     continue
                 choices.append(Choice(loss=self._loss, branch=at, is_named=is_named, content=content))
                 if self._loss == 0:
                     break
             self._loss = loss_before
-            outcome = min(choices, key=lambda each: each.loss) if choices else _reason(refusals, names, path)
+            outcome = min(choices, key=lambda each: each.loss) if choices else _reason(refusals, remarks, names, path)
             if isinstance(value, dict) and len(choices) + len(refusals) > 1:
                 self._outcomes[key] = outcome
         if isinstance(outcome, str):
             raise ValueError(outcome)
         return outcome
+
+    def _is_logical_for(self, value: Any, node: Any) -> bool:
+        """Whether the branch has a logical type whose values are this kind of JSON."""
+        name = avro_logical.logical_type(self._named[node] if isinstance(node, str) else node)
+        if isinstance(value, str):
+            return name is not None
+        return name == "decimal" and type(value) in (int, Decimal)
 
 
 def names_of(branches: list[Any]) -> list[str]:
@@ -161,12 +171,15 @@ def _attempts(value: Any, names: list[str], *, is_default: bool) -> list[tuple[i
     return attempts
 
 
-def _reason(refusals: list[tuple[bool, str]], names: list[str], path: str) -> str:
-    """The branch that was named, or that got furthest into the value, is probably the intended one."""
+def _reason(refusals: list[tuple[bool, str]], remarks: list[str], names: list[str], path: str) -> str:
+    """The branch that was named, or that got furthest into the value, is probably the intended one.
+
+    If there is none, `remarks` explain the logical types, whose branches have names such as "string".
+    """
     ranked = [(is_named, len(reason.partition(": ")[0]), reason) for is_named, reason in refusals]
     is_named, depth, reason = max(ranked, default=(False, 0, ""))
     is_telling = is_named or len(refusals) == 1 or depth > len(path)
-    return reason if is_telling else f"{path}: expected {' or '.join(names)}"
+    return reason if is_telling else "; ".join([f"{path}: expected {' or '.join(names)}", *remarks])
 
 
 def _scalar(node: Json, value: Any) -> bytes:

@@ -112,6 +112,29 @@ def test_a_number_goes_to_the_first_branch_that_keeps_its_digits(union, text, br
     assert encoded(codec_of(union), text)[0] == 2 * branch
 
 
+@pytest.mark.parametrize(
+    ("body", "text"),
+    [(b"\2\x0c", "0.00012"), (b"\4\0\x0c", r'"\u0000\f"'), (b"\4\xff\xff", r'"\u00ff\u00ff"'), (b"\0", '""')],
+)
+def test_an_invalid_decimal_keeps_its_bytes(body, text):
+    codec = codec_of(record(a=DECIMAL | {"precision": 4, "scale": 5}))
+    assert codec.read(body) == f'{{"a":{text}}}'
+    assert encoded(codec, f'{{"a":{text}}}') == body
+
+
+@pytest.mark.parametrize(
+    ("branch", "text", "reason"),
+    [
+        ({"type": "string", "logicalType": "uuid"}, '"a"', "string or boolean; as string: badly formed .* UUID"),
+        (DECIMAL, "0.001", "bytes or boolean; as bytes: expected a decimal with at most"),
+        (DECIMAL, "[]", "bytes or boolean$"),
+    ],
+)
+def test_a_union_says_why_a_logical_type_refuses_a_value(branch, text, reason):
+    with pytest.raises(ValueError, match=rf"^\$: expected null or {reason}"):
+        encoded(codec_of(["null", branch, "boolean"]), text)
+
+
 def test_a_default_belongs_to_the_first_branch_that_it_fits():
     schema = record(a=["double", "int"], b="double")
     for each, default in zip(schema["fields"], (1, "0.5"), strict=True):

@@ -172,7 +172,8 @@ class _Revealed:
             return [self._wrapped("branch", self.of(each)) for each in node]
         if isinstance(node, str):
             return node
-        if node.get("logicalType") == "decimal" and node["type"] == "bytes":
+        is_decimal = node.get("logicalType") == "decimal" and node.get("scale", 0) <= node["precision"]
+        if is_decimal and node["type"] == "bytes":
             return self._wrapped("unscaled", "bytes")
         plain = {key: node[key] for key in node.keys() & {"type", "name", "size", "symbols"}}
         plain |= {key: self.of(node[key]) for key in node.keys() & {"items", "values"}}
@@ -185,7 +186,7 @@ class _Revealed:
 
 
 def _comparable(value: object) -> object:
-    """NaN equals itself, the zeros differ, and the bytes of a decimal are their number."""
+    """NaN equals itself, the zeros differ, and the bytes of a valid decimal are their number."""
     match value:
         case {"unscaled": bytes(content)}:
             return int.from_bytes(content, signed=True)
