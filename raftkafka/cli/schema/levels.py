@@ -35,17 +35,24 @@ async def read_level(call: Call, subject: str | None) -> tuple[str, bool | None]
 
 async def reset_level(call: Call, subject: str) -> None:
     """The API removes only a whole config, so the subject's other settings are written again."""
+    from raftkafka.schemas.errors import RegistryError
+
     own = await _own_config(call, subject)
     if not own:
         return
     others = {name: value for name, value in own.items() if name != _LEVEL}
-    await call("DELETE", config_path(subject))
-    if not others:
-        return
+    is_deleted = False
     try:
-        await call("PUT", config_path(subject), others)
+        await call("DELETE", config_path(subject))
+        is_deleted = True
+        if others:
+            await call("PUT", config_path(subject), others)
     except RaftKafkaError as error:
-        lost = f"The level is reset, but these settings of {subject} may be lost: {json_text(others)}"
+        # A deletion that has timed out may still take effect, and a second reset would then find nothing to keep.
+        is_refused = not is_deleted and isinstance(error, RegistryError) and error.code.status < 500
+        if is_refused or not others:
+            raise
+        lost = f"The reset has not ended, so these settings of {subject} may be lost: {json_text(others)}"
         raise RaftKafkaError(f"{lost}. {error}") from error
 
 

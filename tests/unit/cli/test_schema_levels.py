@@ -69,9 +69,18 @@ def test_a_reset_keeps_the_other_settings_or_names_them(registry):
     assert "inherits the compatibility level BACKWARD" in rk("a", "--reset").output
     assert registry.state.configs["a"] == {"normalize": True}
     assert json.loads(rk("a", "--json").output)["inherited"] is None
-    registry.failing = ["PUT"]
-    with pytest.raises(RaftKafkaError, match=r'may be lost: \{"normalize":true\}'):
+    for method in ("DELETE", "PUT"):
+        registry.failing = [method]
+        with pytest.raises(RaftKafkaError, match=r'may be lost: \{"normalize":true\}'):
+            rk("a", "--reset")
+
+
+def test_a_reset_that_is_refused_has_lost_nothing(registry):
+    registry.state.configs["a"] = {"compatibilityLevel": "FULL", "normalize": True}
+    registry.state.modes["a"] = {"mode": "READONLY"}
+    with pytest.raises(RegistryError):
         rk("a", "--reset")
+    assert registry.state.configs["a"] == {"compatibilityLevel": "FULL", "normalize": True}
 
 
 @pytest.mark.parametrize("words", [["--reset"], ["", "--set", "NONE"], ["a", "--set", "SIDEWAYS"]])
