@@ -35,17 +35,17 @@ async def new_partition(scene: Scene, *configs: tuple[str, str]) -> dict[str, An
 
 
 async def fetch(scene: Scene, timestamp: int = -2, **fields: int) -> Fetch:
-    """One batch from the start of each log, or from its end with `timestamp` -1.
-
-    Earlier rows may have written more batches, and a connection's first response has no room for all of them.
-    """
+    """From the start of each log, or from its end with `timestamp` -1."""
     found = (await scene.operator.ask(list_offsets(scene.partitions(), timestamp)))["partitions"]
-    size = len(batch(scene))
     rows = [
-        FetchPartition(topic_id=at["topic_id"], partition=at["partition"], fetch_offset=at["offset"], max_bytes=size)
-        for at in found
+        FetchPartition(topic_id=at["topic_id"], partition=at["partition"], fetch_offset=at["offset"]) for at in found
     ]
     return Fetch(partitions=tuple(rows), **fields)
+
+
+async def _fetch_twice(scene: Scene) -> list[Fetch]:
+    """A connection's first response has at most 1 MiB of records, which is too little for all partitions."""
+    return [await fetch(scene)] * 2
 
 
 def delete_records(scene: Scene) -> DeleteRecords:
@@ -79,7 +79,7 @@ def _per_partition(variant: str, **row: Any) -> list[Row]:
 
     return [
         *ask(Produce, lambda s: produce(writable(s), batch(s)), variant, items=written, **row),
-        *ask(Fetch, fetch, variant, check=lambda s, got: all(values(got, "records")), **row),
+        *ask(Fetch, _fetch_twice, variant, check=lambda s, got: all(values(got[-1:], "records")), **row),
         *ask(Fetch, lambda s: fetch(s, session_epoch=0), named("new session"), **row),
         *ask(Fetch, lambda s: fetch(s, -1, max_wait_ms=100), named("waits in vain"), **row),
         *ask(ListOffsets, lambda s: list_offsets(s.partitions()), variant, **row),
