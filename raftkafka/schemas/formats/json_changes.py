@@ -211,7 +211,9 @@ class Comparison:
             yield Problem(f"ADDITIONAL_{plural}_NARROWED", path)
         else:
             yield from found
-        if reader.unevaluated not in (None, writer.unevaluated):
+        # A value that fails a changed `if` loses the properties that its `then` declares.
+        has_changed_condition = reader.conditions and not writer.conditions <= reader.conditions
+        if reader.unevaluated not in (None, writer.unevaluated) or has_changed_condition:
             yield Problem("CONDITION_CHANGED", "/unevaluatedProperties", "the effect cannot be compared")
 
     def _patterns(self, writer: Node, reader: Node) -> Iterator[Problem]:

@@ -175,6 +175,8 @@ class Graph:
         optional = [*schema.get("anyOf", ()), *schema.get("oneOf", ()), *schema.get("dependentSchemas", {}).values()]
         optional += [schema[key] for key in ("if", "then", "else") if key in schema]
         inner += [(each, False) for each in optional]
+        if "if" in schema:
+            node.conditions.add(comparable(schema["if"]))
         found = [(each, self._entered(each, resolver), applies) for each, applies in inner]
         if "$ref" in schema and is_certain:
             found.append((*_resolved(schema["$ref"], resolver), True))

@@ -37,6 +37,8 @@ class Node:
     """The schema of the remaining properties or items."""
     unevaluated: str | None = None
     """Set if `rest` is too wide, because `unevaluatedProperties` applies only to some objects: the text that decides it."""
+    conditions: set[str] = field(default_factory=set)
+    """The text of each `if` that decides which properties are left to `unevaluatedProperties`."""
     names: Node | None = None
     contains: Node | None = None
     is_implied: bool = False

@@ -195,6 +195,16 @@ def test_changes(writer, reader, problem):
     assert verdict(writer, reader) == problem
 
 
+def test_a_narrower_condition_cannot_leave_a_property_unevaluated():
+    def schema(*kinds, **more):
+        rule = {"if": having(kind={"enum": list(kinds)}), "then": having(note=TEXT)}
+        return D20 | OBJECT | having(kind=TEXT, **more) | rule | {"unevaluatedProperties": False}
+
+    # {"kind": "b", "note": "x"} fits only the first.
+    assert "CONDITION_CHANGED" in verdict(schema("a", "b"), schema("a"))
+    assert verdict(schema("a", "b"), schema("a", "b", added=TEXT)) == ""
+
+
 SCALARS = [None, True, 0, 1, 2.5, "", "a", "ab"]
 VALUES = [
     *SCALARS,
