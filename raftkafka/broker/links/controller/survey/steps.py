@@ -106,7 +106,7 @@ class Survey:
         names = {each.name for each in selected}
         brokers = cluster.brokers.values()
         first = min(cluster.brokers)
-        optional = asyncio.gather(
+        readings = asyncio.gather(
             self._optional_step(brokers, LONG_S, partial(self._timed, partial(configs.read, names))),
             self._examine_groups(brokers, long_s),
             self._optional_step(brokers, USUAL_S, partial(self._timed, lambda own: own.acls_and_quotas.findings())),
@@ -114,8 +114,8 @@ class Survey:
             # Only a broker itself describes its configs.
             self._optional_step([cluster.brokers[first]], SHORT_S, partial(limits.read, first)),
             self._optional_step(brokers, SHORT_S, disk_space.read),
-            self._examine_schemas(brokers, long_s, names),
         )
+        optional = asyncio.gather(readings, self._examine_schemas(brokers, long_s, names))
         try:
             await self._required_steps(cluster, selected)
         except BaseException:
@@ -123,7 +123,8 @@ class Survey:
             await asyncio.gather(optional, return_exceptions=True)
             raise
 
-        of_topics, (reading, seconds, round_trip_s), of_acls, users, settings, sizes, _ = await optional
+        await optional
+        of_topics, (reading, seconds, round_trip_s), of_acls, users, settings, sizes = readings.result()
         tiered = await in_slices(configs.examine, found, context, selected, of_topics)
         if not isinstance(sizes, ApiError):
             # A tiered topic frees its local segments when a disk fills.
