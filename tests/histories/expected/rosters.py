@@ -72,7 +72,7 @@ class Roster:
         self.holdings: dict[str, Holding] = defaultdict(Holding)
         self.joins: dict[str, tuple[Any, list[str]]] = {}
         """The last JoinGroup of each member that was not refused, and the partitions that it has listed as owned."""
-        self._first_joins: dict[tuple[str, str], tuple[Any, list[str]]] = {}
+        self._first_joins: dict[tuple[str, str], list[tuple[Any, list[str]]]] = defaultdict(list)
         """Those that had to wait for their member ids, by symbol and instance id."""
         self._nameless_joins: list[Any] = []
         """The steps of all members that had neither a label nor an instance id."""
@@ -158,7 +158,7 @@ class Roster:
             if unique(name, instance) == _NAMELESS:
                 self._nameless_joins.append(step)
             if name == "?" and is_new:
-                self._first_joins[step.member, str(instance)] = joined
+                self._first_joins[step.member, str(instance)].append(joined)
 
     def _learn(self, group: str, symbol: str, subject: str, answer: Answer) -> None:
         """Follow the response to a JoinGroup or SyncGroup."""
@@ -170,10 +170,18 @@ class Roster:
         if (generation := answer.get(f"{subject} generation")) is not None:
             client.advance(generation)
             self.generation = generation if answer[f"{subject} leader"] else max(self.generation, generation)
-            if first := self._first_joins.get((symbol, str(instances(answer).get(name)))):
-                self.joins.setdefault(name, first)
+            if name not in self.joins:
+                self._name_first_join(symbol, name, answer)
         if (assignment := answer.get(f"{subject} assignment")) is not None:
             client.places = places_in(assignment)
+
+    def _name_first_join(self, symbol: str, name: str, answer: Answer) -> None:
+        """Several new members of one client may have waited. Their responses have the order of their requests."""
+        instance_of = instances(answer)
+        if waiting := self._first_joins[symbol, str(instance_of.get(name))]:
+            answered = {answer[key] for key in answer if key.endswith(f":{symbol}:JoinGroup member")} | {name}
+            left = sum(each not in self.joins and instance_of.get(each) == instance_of.get(name) for each in answered)
+            self.joins[name] = waiting[-min(left, len(waiting))]
 
     def answer(self, step: Any, frame: Answer) -> Answer:
         """Apply the step, and complete the frame to the whole answer."""
