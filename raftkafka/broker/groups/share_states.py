@@ -167,7 +167,7 @@ class ShareStateKeeper:
         except ApiError as error:
             return api.DeletedShareOffsetsTopic(topic_name=name, error_code=error.code, error_message=error.message)
         membership.states.forget(shape.topic_id)
-        membership.former.names -= {name}
+        membership.former.names.discard(name)
         self._parts.changed(group)
         return api.DeletedShareOffsetsTopic(topic_name=name, topic_id=shape.topic_id)
 

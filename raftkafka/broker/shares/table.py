@@ -7,6 +7,7 @@ for a while, and has no unfinished records that could expire.
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from collections.abc import Iterator
 from functools import partial
 from typing import Final
@@ -97,7 +98,10 @@ class ShareTable:
 
     def tidy(self) -> None:
         """May pause."""
-        for share in sliced(self):
+        # A share-partition that leaves the table is freed at once. A list would free them all in one step, at its end.
+        waiting = deque(self._by_name.values())
+        for _ in sliced(range(len(waiting))):
+            share = waiting.popleft()
             # Retention gives no notice when it deletes waiting records, or makes room in a full share-partition.
             share.ready()
             share.offer()

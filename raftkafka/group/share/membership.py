@@ -6,7 +6,8 @@ Invariant: the group epoch rises whenever an assignment may change.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
+from dataclasses import field
 from math import inf
 from typing import Final
 
@@ -70,10 +71,12 @@ class FormerNames:
     next team joins. They are not stored, and a limited number of them is kept.
     """
 
-    names: frozenset[str] = frozenset()
+    names: set[str] = field(default_factory=set)
 
     def add(self, names: frozenset[str]) -> None:
-        self.names = self.names | names if len(self.names) + len(names) <= FORMER_NAMES_MAX else names
+        if len(self.names) + len(names) > FORMER_NAMES_MAX:
+            self.names.clear()
+        self.names |= names
 
 
 class ShareMembership:
@@ -193,7 +196,7 @@ class ShareMembership:
         """
         if topics != team.topics:
             team.topics = topics
-            earlier = [
+            earlier: list[Container[str]] = [
                 self.former.names,
                 *[names for names, each in self.teams.items() if each is not team or not is_new],
             ]
