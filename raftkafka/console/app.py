@@ -46,6 +46,10 @@ _STEPS: Final = (
     "raftkafka.console.api.timeline",
     "raftkafka.console.api.rights",
     "raftkafka.console.api.transactions",
+    "raftkafka.console.api.share_groups",
+    "raftkafka.console.api.upkeep",
+    "raftkafka.console.api.links",
+    "raftkafka.console.api.schemas",
     "raftkafka.console.api.table",
     "raftkafka.console.served",
 )
