@@ -212,6 +212,7 @@ async def roll(scene: Scene) -> None:
     """Local retention closes the active segments of tiered logs, and removes the uploaded ones."""
     await scene.rest()
     await scene.node.order("duty", "retention")
+    await scene.node.order("tier", "removals")
 
 
 async def upload(scene: Scene) -> None:

@@ -40,6 +40,12 @@ class TierOrders:
         while work._queue or work._busy:
             await asyncio.sleep(_POLL_S)
 
+    async def removals(self) -> None:
+        """Wait until the replicas have looked in the store for the segments that retention wants to remove."""
+        removal = self._tiering._removal
+        while removal._queue or removal._busy:
+            await asyncio.sleep(_POLL_S)
+
     async def claim(self) -> str | None:
         await self._tiering.objects.store.probe()
         await self._tiering.store.owner.renew()
