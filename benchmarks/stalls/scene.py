@@ -68,6 +68,9 @@ class ProbedProcess(NodeProcess):
             "group.initial.rebalance.delay.ms": 0,
             "group.min.session.timeout.ms": 1,
             "group.consumer.min.session.timeout.ms": 1,
+            # Members send no heartbeats while a row waits for an idle node.
+            "group.consumer.session.timeout.ms": PATIENCE_MS,
+            "group.consumer.max.session.timeout.ms": PATIENCE_MS,
             "group.consumer.min.heartbeat.interval.ms": 1,
             "group.share.min.session.timeout.ms": 1,
             "group.share.max.session.timeout.ms": PATIENCE_MS,
