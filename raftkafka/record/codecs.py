@@ -1,8 +1,11 @@
-"""The snappy, lz4 and zstd formats of record batches. Writes the Java client's formats and also reads variants.
+"""The gzip, snappy, lz4 and zstd formats of record batches. Writes the Java client's formats and also reads variants.
 
-Layer 1, pure. The compressors come from cramjam, which is imported on first use. Every decompressor takes an output
-limit and never produces more, as a guard against decompression bombs.
+Layer 1, pure. The compressors come from zlib and from cramjam, which is imported on first use. Every decompressor takes
+an output limit and never produces more, as a guard against decompression bombs. That does not limit its time, because
+empty blocks, members and chunks yield nothing. The decompressors that are slow on those call `between` as they go.
 
+- gzip: one member at level 1. Several members are also read. cramjam takes 100 times as long as zlib for an empty
+  deflate block, so only threads give it gzip.
 - snappy: the stream format of xerial's snappy-java (a 16-byte header, then length-prefixed chunks of at most 32 KiB).
   librdkafka's plain snappy is also read.
 - lz4: the frame format without checksums. Blocks of 64 KiB are independent, because Java readers refuse linked blocks.
@@ -12,7 +15,8 @@ limit and never produces more, as a guard against decompression bombs.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import zlib
+from collections.abc import Callable, Iterator
 from struct import Struct, error
 from struct import unpack_from as unpack
 from typing import Final
@@ -20,7 +24,17 @@ from typing import Final
 from raftkafka.model.errors import CorruptionError
 
 Packed = bytes | bytearray | memoryview
+Between = Callable[[], None] | None
+"""Is called between two stretches of a long decompression. It may pause, or raise to give up."""
 
+GZIP_STRETCH_BYTES: Final = 64 << 10
+"""zlib takes about 15 ms for so many bytes of the slowest blocks."""
+_GZIP_MEMBER_STEP_BYTES: Final = 1 << 10  # zlib copies the input behind each member
+_GZIP_WINDOW: Final = zlib.MAX_WBITS | 16  # zlib's way of asking for a gzip header and trailer
+_GZIP_LEVEL: Final = 1  # higher levels take four times as long and save only a few percent
+
+SNAPPY_STRETCH_CHUNKS: Final = 128
+"""Clients put 4 MiB into so many chunks."""
 _XERIAL_MAGIC: Final = b"\x82SNAPPY\0"
 _XERIAL_HEADER: Final = _XERIAL_MAGIC + b"\0\0\0\1\0\0\0\1"  # version 1, readable from version 1 on
 _XERIAL_CHUNK_BYTES: Final = 32 << 10
@@ -46,6 +60,57 @@ class UnfoldsTooFarError(Exception):
     """The decompressed size would exceed the caller's limit."""
 
 
+def gzip_compress(plain: Packed) -> bytes:
+    press = zlib.compressobj(_GZIP_LEVEL, zlib.DEFLATED, _GZIP_WINDOW)
+    return press.compress(plain) + press.flush()
+
+
+def gzip_decompress(packed: Packed, max_bytes: int, between: Between = None) -> bytes:
+    """Raises CorruptionError, UnfoldsTooFarError."""
+    view, member = memoryview(packed), zlib.decompressobj(_GZIP_WINDOW)
+    at, step = 0, len(view) if between is None else GZIP_STRETCH_BYTES
+    parts = []
+    while True:
+        piece = view[at : at + step]
+        try:
+            plain = member.decompress(piece, max_bytes + 1)
+        except zlib.error as failure:
+            raise CorruptionError(f"gzip: {failure}") from failure
+        if (max_bytes := max_bytes - len(plain)) < 0:
+            raise UnfoldsTooFarError
+        parts.append(plain)
+        if (at := at + len(piece) - len(member.unused_data)) == len(view):
+            break
+        if member.eof:
+            member, step = zlib.decompressobj(_GZIP_WINDOW), _GZIP_MEMBER_STEP_BYTES
+        if between is not None:
+            between()
+    if not member.eof:
+        raise CorruptionError("gzip: the record section is incomplete")
+    return b"".join(parts)
+
+
+def short_gzip_into(packed: Packed, out: memoryview) -> int | None:
+    """As `stream_into`, with zlib, for one valid member of at most a stretch. None leaves anything else to `stream_into`.
+
+    Raises:
+        UnfoldsTooFarError: `out` is too small.
+    """
+    if len(packed) > GZIP_STRETCH_BYTES:
+        return None
+    member = zlib.decompressobj(_GZIP_WINDOW)
+    try:
+        plain = member.decompress(packed, len(out) + 1)
+    except zlib.error:
+        return None
+    if (size := len(plain)) > len(out):
+        raise UnfoldsTooFarError
+    if not member.eof or member.unused_data:
+        return None
+    out[:size] = plain
+    return size
+
+
 def snappy_compress(plain: Packed) -> bytes:
     from cramjam import snappy
 
@@ -56,27 +121,27 @@ def snappy_compress(plain: Packed) -> bytes:
     return b"".join(out)
 
 
-def snappy_decompress(packed: Packed, max_bytes: int) -> bytes:
+def snappy_decompress(packed: Packed, max_bytes: int, between: Between = None) -> bytes:
     """Raises CorruptionError, UnfoldsTooFarError."""
     from cramjam import DecompressionError, snappy
 
     try:
-        size = sum([snappy.decompress_raw_len(chunk) for chunk in _snappy_chunks(packed)])
+        size = sum([snappy.decompress_raw_len(chunk) for chunk in _snappy_chunks(packed, between)])
     except DecompressionError as failure:
         raise CorruptionError(f"snappy: {failure}") from failure
     if size > max_bytes:
         raise UnfoldsTooFarError
     out = memoryview(bytearray(size))
-    return bytes(out[: snappy_into(packed, out)])
+    return bytes(out[: snappy_into(packed, out, between)])
 
 
-def snappy_into(packed: Packed, out: memoryview) -> int:
+def snappy_into(packed: Packed, out: memoryview, between: Between = None) -> int:
     """Decompress into `out` and return the size. Raises CorruptionError, UnfoldsTooFarError."""
     from cramjam import DecompressionError, snappy
 
     size = 0
     try:
-        for chunk in _snappy_chunks(packed):
+        for chunk in _snappy_chunks(packed, between):
             # A chunk starts with its decompressed length. The decompressor produces exactly that many bytes or fails.
             if snappy.decompress_raw_len(chunk) > len(out) - size:
                 raise UnfoldsTooFarError
@@ -86,7 +151,7 @@ def snappy_into(packed: Packed, out: memoryview) -> int:
     return size
 
 
-def _snappy_chunks(packed: Packed) -> Iterator[Packed]:
+def _snappy_chunks(packed: Packed, between: Between) -> Iterator[Packed]:
     if packed[: len(_XERIAL_MAGIC)] != _XERIAL_MAGIC:
         yield packed
         return
@@ -94,7 +159,11 @@ def _snappy_chunks(packed: Packed) -> Iterator[Packed]:
     view = memoryview(packed)
     if end < at:
         raise CorruptionError(f"snappy: a header of {end} bytes")
+    count = 0
     while at < end:
+        count += 1
+        if between is not None and not count % SNAPPY_STRETCH_CHUNKS:
+            between()
         try:
             (size,) = unpack(">i", packed, at)
         except error:

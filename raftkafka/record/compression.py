@@ -1,23 +1,25 @@
 """Compresses and decompresses record sections, and maps codec names to numbers.
 
-Layer 1, pure. A client's gzip comes from the standard library, and the rest from `codecs`. Invariant: neither the result nor an
-intermediate buffer exceeds the caller's limit (decompression bombs).
+Layer 1, pure. The formats come from `codecs`. Invariant: neither the result nor an intermediate buffer exceeds the
+caller's limit (decompression bombs).
 """
 
 from __future__ import annotations
 
 import mmap
-import zlib
 from collections.abc import Callable, Mapping
-from functools import partial
 from types import MappingProxyType
-from typing import Final
+from typing import Final, NoReturn
 
-from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.codecs import (
+    Between,
     Packed,
     UnfoldsTooFarError,
+    gzip_compress,
+    gzip_decompress,
     lz4_compress,
+    short_gzip_into,
     snappy_compress,
     snappy_decompress,
     snappy_into,
@@ -42,8 +44,7 @@ _TARGETS: Final[Mapping[str, int | None]] = MappingProxyType(
     {**{name: codec for name, codec in CODECS.items() if codec}, "uncompressed": NO_COMPRESSION, PRODUCER: None}
 )
 
-_GZIP_WINDOW = zlib.MAX_WBITS | 16  # zlib's way of asking for a gzip header and trailer
-_GZIP_LEVEL: Final = 1  # higher levels take four times as long and save only a few percent
+_STREAM_NAMES: Final[Mapping[int, str]] = MappingProxyType({GZIP: "gzip", LZ4: "lz4", ZSTD: "zstd"})
 
 
 def codec_of(name: str) -> int:
@@ -83,8 +84,10 @@ def compress(codec: int, records: Packed) -> Packed:
     return writer(records)
 
 
-def decompress(codec: int, records: bytes | memoryview, *, max_bytes: int = UNFOLDED_BYTES_MAX) -> bytes:
-    """Decompress a record section to at most `max_bytes`.
+def decompress(
+    codec: int, records: bytes | memoryview, *, max_bytes: int = UNFOLDED_BYTES_MAX, between: Between = None
+) -> bytes:
+    """Decompress a record section to at most `max_bytes`. With gzip and snappy, long work calls `between`.
 
     Raises:
         ApiError: UNSUPPORTED_COMPRESSION_TYPE, or RECORD_LIST_TOO_LARGE beyond `max_bytes`.
@@ -92,11 +95,14 @@ def decompress(codec: int, records: bytes | memoryview, *, max_bytes: int = UNFO
     """
     if codec == NO_COMPRESSION:
         return bytes(records)
-    reader = _READERS.get(codec)
-    if reader is None:
+    if codec not in _WRITERS:
         raise _unsupported(codec)
     try:
-        return reader(records, max_bytes)
+        if codec == GZIP:
+            return gzip_decompress(records, max_bytes, between)
+        if codec == SNAPPY:
+            return snappy_decompress(records, max_bytes, between)
+        return stream_decompress(_STREAM_NAMES[codec], records, max_bytes)
     except UnfoldsTooFarError:
         raise _too_large(records, max_bytes) from None
 
@@ -110,7 +116,7 @@ class Workspace:
 
     One thread uses it at a time. `spent_bytes` counts the bytes that were read and written, and the owner resets it. A
     workspace that `grows` takes a temporary buffer for a larger batch. Any other raises WorkspaceFullError before
-    `spent_bytes` would exceed its size.
+    `spent_bytes` would exceed its size, and for a form of gzip or snappy that could take long whatever its size.
     """
 
     __slots__ = ("_room", "grows", "spent_bytes")
@@ -143,12 +149,24 @@ class Workspace:
     def _fill(self, codec: int, packed: Packed, room: memoryview) -> memoryview | None:
         size = len(room)  # a failed attempt may have filled all of it
         try:
-            size = _FILLERS[codec](packed, room)
+            size = self._filled(codec, packed, room)
         except UnfoldsTooFarError:
             return None
         finally:
             self.spent_bytes += size
         return room[:size]
+
+    def _filled(self, codec: int, packed: Packed, room: memoryview) -> int:
+        if codec == SNAPPY:
+            return snappy_into(packed, room, None if self.grows else _give_up)
+        if codec == GZIP and not self.grows:
+            size = short_gzip_into(packed, room)
+            return _give_up() if size is None else size
+        return stream_into(_STREAM_NAMES[codec], packed, room)
+
+
+def _give_up() -> NoReturn:
+    raise WorkspaceFullError
 
 
 def lazy_buffer(size_bytes: int) -> memoryview:
@@ -162,42 +180,8 @@ def _too_large(packed: Packed, max_bytes: int) -> ApiError:
     )
 
 
-def _gzip_compress(plain: Packed) -> bytes:
-    press = zlib.compressobj(_GZIP_LEVEL, zlib.DEFLATED, _GZIP_WINDOW)
-    return press.compress(plain) + press.flush()
-
-
-def _gzip_decompress(packed: Packed, max_bytes: int) -> bytes:
-    unfold = zlib.decompressobj(_GZIP_WINDOW)
-    try:
-        plain = unfold.decompress(packed, max_bytes + 1)
-    except zlib.error as error:
-        raise CorruptionError(f"gzip: {error}") from error
-    if len(plain) > max_bytes:
-        raise UnfoldsTooFarError
-    if not unfold.eof:
-        raise CorruptionError("gzip: the record section is incomplete")
-    return stream_decompress("gzip", packed, max_bytes) if unfold.unused_data else plain  # more than one member
-
-
 _WRITERS: Final[Mapping[int, Callable[[Packed], bytes]]] = MappingProxyType(
-    {GZIP: _gzip_compress, SNAPPY: snappy_compress, LZ4: lz4_compress, ZSTD: zstd_compress}
-)
-_READERS: Final[Mapping[int, Callable[[Packed, int], bytes]]] = MappingProxyType(
-    {
-        GZIP: _gzip_decompress,
-        SNAPPY: snappy_decompress,
-        LZ4: partial(stream_decompress, "lz4"),
-        ZSTD: partial(stream_decompress, "zstd"),
-    }
-)
-_FILLERS: Final[Mapping[int, Callable[[Packed, memoryview], int]]] = MappingProxyType(
-    {
-        GZIP: partial(stream_into, "gzip"),
-        SNAPPY: snappy_into,
-        LZ4: partial(stream_into, "lz4"),
-        ZSTD: partial(stream_into, "zstd"),
-    }
+    {GZIP: gzip_compress, SNAPPY: snappy_compress, LZ4: lz4_compress, ZSTD: zstd_compress}
 )
 
 

@@ -88,7 +88,7 @@ def _converted_run(records: memoryview, offset_limit: int, leader_epoch: int) ->
         if end > size or magic >= MAGIC or end - at < _START.size or offset >= offset_limit:
             break
         position = len(piece)
-        piece += converted(bytes(records[at:end])).content
+        piece += converted(bytes(records[at:end]), pause).content
         _EPOCH.pack_into(piece, position + _EPOCH_AT, leader_epoch)
         pause()
         at = end

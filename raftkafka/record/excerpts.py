@@ -12,14 +12,14 @@ from collections.abc import Sequence
 from typing import Final
 
 from raftkafka.model.errors import ApiError, CorruptionError
-from raftkafka.model.slices import sliced_sparsely
+from raftkafka.model.slices import pause, sliced_sparsely
 from raftkafka.record.compression import decompress
 from raftkafka.record.header import COMPRESSION_MASK, HEADER_BYTES, read_header
 from raftkafka.record.rewrite import rebuild
 from raftkafka.record.varint import VARINT_BYTES_MAX, VARLONG_BYTES_MAX, decode_varint
 
 UNFOLDED_BYTES_MAX: Final = 4 << 20
-"""Decompressing cannot pause, so a batch that unfolds to more has no excerpts."""
+"""A few bytes may unfold to this much without a pause, so a batch that unfolds to more has no excerpts."""
 
 
 class IndexedBatch:
@@ -35,7 +35,7 @@ class IndexedBatch:
         try:
             if header.compression:
                 packed = memoryview(batch)[HEADER_BYTES:]
-                self._section = decompress(header.compression, packed, max_bytes=UNFOLDED_BYTES_MAX)
+                self._section = decompress(header.compression, packed, max_bytes=UNFOLDED_BYTES_MAX, between=pause)
             self._starts = _starts(self._section, 0 if header.compression else HEADER_BYTES, header.records_count)
             if header.records_count <= header.last_offset_delta:
                 self._deltas = array("q", [self._delta(each) for each in sliced_sparsely(self._deltas)])

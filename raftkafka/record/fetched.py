@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 from raftkafka.model.errors import ApiError, CorruptionError, ProtocolError
 from raftkafka.model.kafka_types import Reader
 from raftkafka.record.assembling import Batch, batch_of, blank_header, encode_field, encode_record
+from raftkafka.record.codecs import Between
 from raftkafka.record.compression import decompress
 from raftkafka.record.header import (
     COMPRESSION_MASK,
@@ -71,22 +72,22 @@ def first_header(records: memoryview) -> tuple[bytes, bool] | None:
     return bytes(records[:HEADER_BYTES]), False
 
 
-def converted(entry: bytes) -> Batch:
+def converted(entry: bytes, between: Between = None) -> Batch:
     """A message of format 0 or 1, which may wrap compressed ones, as a batch. Raises CorruptionError."""
     try:
-        return _converted(entry)
+        return _converted(entry, between)
     except (ProtocolError, ApiError) as error:
         raise CorruptionError(f"the message at offset {int.from_bytes(entry[:8])} is malformed: {error}") from error
 
 
-def _converted(entry: bytes) -> Batch:
+def _converted(entry: bytes, between: Between) -> Batch:
     outer = _message(entry)
     messages = [outer]
     if codec := outer.attributes & COMPRESSION_MASK:
         packed = outer.value or b""
         if codec == LZ4 and packed.startswith(_LZ4_START[:-1]):
             packed = _LZ4_START + packed[len(_LZ4_START) :]
-        messages = [_message(each) for each in _entries(decompress(codec, packed))]
+        messages = [_message(each) for each in _entries(decompress(codec, packed, between=between))]
         if not messages:
             raise CorruptionError(f"the compressed message at offset {outer.offset} is empty")
     # Inner offsets are absolute in format 0 and relative in format 1; in both, the wrapper has the offset of the last message.

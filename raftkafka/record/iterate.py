@@ -15,6 +15,7 @@ from itertools import repeat
 from typing import NamedTuple, cast
 
 from raftkafka.model.errors import CorruptionError
+from raftkafka.record.codecs import Between
 from raftkafka.record.columns import Columns, Headers
 from raftkafka.record.compiled import read_records, read_values
 from raftkafka.record.compression import UNFOLDED_BYTES_MAX, decompress
@@ -59,19 +60,29 @@ def decode_values(
 
 
 def decode_pairs(
-    buffer: Buffer, position: int = 0, *, check_crc: bool = True, max_bytes: int = UNFOLDED_BYTES_MAX
+    buffer: Buffer,
+    position: int = 0,
+    *,
+    check_crc: bool = True,
+    max_bytes: int = UNFOLDED_BYTES_MAX,
+    between: Between = None,
 ) -> list[tuple[int, bytes | None, bytes | None]]:
     """`(offset, key, value)` of the records of the batch at `position`; raises as `decode_values` does."""
-    records = decode_records(buffer, position, check_crc=check_crc, max_bytes=max_bytes)
+    records = decode_records(buffer, position, check_crc=check_crc, max_bytes=max_bytes, between=between)
     return [(each.offset, each.key, each.value) for each in records]
 
 
 def decode_records(
-    buffer: Buffer, position: int = 0, *, check_crc: bool = True, max_bytes: int = UNFOLDED_BYTES_MAX
+    buffer: Buffer,
+    position: int = 0,
+    *,
+    check_crc: bool = True,
+    max_bytes: int = UNFOLDED_BYTES_MAX,
+    between: Between = None,
 ) -> list[Record]:
     """The records of the batch at `position`; raises as `decode_values` does."""
     header = _whole(buffer, position, check_crc)
-    section = _section(buffer, position, header, max_bytes)
+    section = _section(buffer, position, header, max_bytes, between)
     records = read_records(
         *section,
         header.records_count,
@@ -131,11 +142,14 @@ def _whole(buffer: Buffer, position: int, check_crc: bool) -> BatchHeader:
     return header
 
 
-def _section(buffer: Buffer, position: int, header: BatchHeader, max_bytes: int) -> tuple[bytes | memoryview, int, int]:
+def _section(
+    buffer: Buffer, position: int, header: BatchHeader, max_bytes: int, between: Between = None
+) -> tuple[bytes | memoryview, int, int]:
     """Return the buffer that holds the uncompressed records, and their start and end in it."""
     start, end = position + HEADER_BYTES, position + header.batch_size
     if header.compression != NO_COMPRESSION:
-        section = decompress(header.compression, bytes(memoryview(buffer)[start:end]), max_bytes=max_bytes)
+        packed = bytes(memoryview(buffer)[start:end])
+        section = decompress(header.compression, packed, max_bytes=max_bytes, between=between)
         return section, 0, len(section)
     if isinstance(buffer, bytes):
         return buffer, start, end

@@ -10,7 +10,7 @@ from typing import Final
 
 from raftkafka.compiled import load
 from raftkafka.model.errors import CorruptionError
-from raftkafka.record.codecs import UnfoldsTooFarError, stream_into
+from raftkafka.record.codecs import GZIP_STRETCH_BYTES, UnfoldsTooFarError, short_gzip_into, stream_into
 from raftkafka.record.header import GZIP, HEADER_BYTES, ZSTD
 from raftkafka.record.produced import Rules
 
@@ -46,8 +46,11 @@ def unfold_into(codec: int, packed: memoryview, room: memoryview) -> int:
 
 
 def unfold_by_library(codec: int, packed: memoryview, room: memoryview) -> int:
-    """As `unfold_into`, for gzip and zstd."""
+    """As `unfold_into`, for gzip and zstd. Only a thread may pass more than `GZIP_STRETCH_BYTES` of gzip."""
     try:
+        if codec == GZIP and len(packed) <= GZIP_STRETCH_BYTES:
+            size = short_gzip_into(packed, room)
+            return DECLINED if size is None else size
         return stream_into(_BY_LIBRARY[codec], packed, room) if codec in _BY_LIBRARY else DECLINED
     except UnfoldsTooFarError:
         return FULL

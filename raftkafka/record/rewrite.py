@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 from crc32c import crc32c
 
 from raftkafka.model.errors import CorruptionError
+from raftkafka.record.codecs import Between
 from raftkafka.record.compression import UNFOLDED_BYTES_MAX, decompress
 from raftkafka.record.header import (
     COMPRESSION_MASK,
@@ -45,14 +46,16 @@ class RawRecord(NamedTuple):
     is_tombstone: bool
 
 
-def section_of(batch: Buffer, header: BatchHeader, *, max_bytes: int = UNFOLDED_BYTES_MAX) -> bytes:
+def section_of(
+    batch: Buffer, header: BatchHeader, *, max_bytes: int = UNFOLDED_BYTES_MAX, between: Between = None
+) -> bytes:
     """The plain record section of a whole batch.
 
     Raises:
         ApiError: UNSUPPORTED_COMPRESSION_TYPE, or RECORD_LIST_TOO_LARGE beyond `max_bytes`.
         CorruptionError: the section cannot be decompressed.
     """
-    return decompress(header.compression, bytes(memoryview(batch)[HEADER_BYTES:]), max_bytes=max_bytes)
+    return decompress(header.compression, bytes(memoryview(batch)[HEADER_BYTES:]), max_bytes=max_bytes, between=between)
 
 
 def raw_records(section: bytes, header: BatchHeader) -> Iterator[RawRecord]:

@@ -19,7 +19,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.registry import SyncSchemas, SyncSchemasResponse
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, RaftKafkaError
 from raftkafka.model.ids import NO_TOPIC_ID, TopicId
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import pause, sliced
 from raftkafka.model.topics import SCHEMAS_TOPIC
 from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_pairs
@@ -168,7 +168,7 @@ def _replay(copy: Copy, response: SyncSchemasResponse) -> None:
         if header.is_control:
             continue
         try:
-            rows = decode_pairs(response.batches, position)
+            rows = decode_pairs(response.batches, position, between=pause)
         except CorruptionError as error:
             message = f"{SCHEMAS_TOPIC} at offset {header.base_offset}: {error}"
             raise ApiError(ErrorCode.CORRUPT_MESSAGE, message) from None

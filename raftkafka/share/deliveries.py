@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
+from itertools import islice
 from math import inf
 
 from raftkafka.model.api.share_fetch import AcknowledgementBatch, AcknowledgeType, Caution
@@ -285,9 +286,9 @@ class Deliveries:
 
     # Dead letters
 
-    def failed(self) -> list[Span]:
-        """Copies of the spans that wait for their letters."""
-        return [each.copy() for each in self.spans if each.state >= _REJECTED]
+    def failed(self, limit: int | None = None) -> list[Span]:
+        """Copies of the first spans that wait for their letters."""
+        return list(islice((each.copy() for each in self.spans if each.state >= _REJECTED), limit))
 
     def archive(self, first: int, last: int, *, has_letters: bool = True) -> None:
         """The letters of these failed records are committed, or the group no longer has a topic for them."""

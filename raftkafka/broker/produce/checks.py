@@ -25,7 +25,7 @@ from raftkafka.compiled import COMPILED
 from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.slices import sliced, sliced_rows
+from raftkafka.model.slices import pause, sliced, sliced_rows
 from raftkafka.ports.clock import Clock
 from raftkafka.record import packed
 from raftkafka.record.compression import Workspace, WorkspaceFullError
@@ -36,6 +36,8 @@ ON_LOOP_BYTES: Final = 256 << 10
 """This takes less than a millisecond with gzip. For less work, handing it to a thread is a large part of the cost."""
 HEAVY_BYTES: Final = ON_LOOP_BYTES // 4
 """A batch of this size is not tried on the event loop if it has to be decompressed or compressed."""
+PAUSE_BYTES: Final = 4 << 10
+"""A batch of this size has a yield point of its own, because one made of empty blocks takes milliseconds."""
 THREADS_MAX: Final = 4
 """Each thread may hold the records of one batch, which can inflate to hundreds of megabytes."""
 SLICE_BYTES: Final = 4 << 20
@@ -89,6 +91,8 @@ class CheckingProduce:
         rows: list[ProducePartition] = []
         spent_bytes = 0
         for row in sliced_rows(request.partitions):
+            if len(row.records) >= PAUSE_BYTES:
+                pause()
             if (rules := self._rules(row)) is None:
                 rows.append(row)
                 continue

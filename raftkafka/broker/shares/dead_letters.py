@@ -31,7 +31,7 @@ from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, GroupId, NodeId, PartitionIndex, TopicId
 from raftkafka.model.settings.values import ShareGroupSettings
-from raftkafka.model.slices import sliced, sliced_sparsely
+from raftkafka.model.slices import pause, sliced, sliced_sparsely
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 from raftkafka.record.build import encode_records, estimated_size
@@ -101,7 +101,7 @@ class DeadLetters:
 
     async def _write_next(self, share: SharePartition, deliveries: Deliveries) -> bool:
         """Write some dead letters and archive their records. Returns False if none is due, or the state is lost."""
-        failed = deliveries.failed()[:DEAD_LETTERS_MAX]
+        failed = deliveries.failed(DEAD_LETTERS_MAX)
         if not failed or await share.stored.synced() is not ErrorCode.NONE:
             return False
         try:
@@ -253,7 +253,8 @@ def _sources(records: bytes | memoryview, offsets: list[int]) -> Iterator[tuple[
             found: dict[int, Record] = {}
             # If it is malformed, a producer has written it this way, and no worker can read it either.
             with suppress(ApiError, CorruptionError):
-                found = {each.offset: each for each in decode_records(records, position, check_crc=False)}
+                decoded = decode_records(records, position, check_crc=False, between=pause)
+                found = {each.offset: each for each in decoded}
             yield from ((each, found.get(each)) for each in sliced_sparsely(offsets[at:end]))
             at = end
     yield from ((each, None) for each in sliced_sparsely(offsets[at:]))

@@ -18,7 +18,7 @@ from raftkafka.broker.shares.gaps import batch_at, pass_over
 from raftkafka.broker.shares.share_partition import Oldest, SharePartition
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, CorruptionError, StorageError
-from raftkafka.model.slices import sliced, sliced_sparsely
+from raftkafka.model.slices import pause, sliced, sliced_sparsely
 from raftkafka.ports.clock import Clock
 from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_records
@@ -110,7 +110,7 @@ def _timestamp_in(batch: memoryview, offset: int) -> int:
     _, header = next(iter_headers(batch))
     if not header.has_log_append_time and abs(header.max_timestamp - header.base_timestamp) > SPREAD_MAX_MS:
         with suppress(ApiError, CorruptionError):  # a producer has written it this way
-            for each in sliced_sparsely(decode_records(batch, check_crc=False)):
+            for each in sliced_sparsely(decode_records(batch, check_crc=False, between=pause)):
                 if each.offset >= offset:
                     return each.timestamp_ms
     return header.max_timestamp

@@ -15,7 +15,7 @@ from typing import Final, Protocol, TypeVar
 from crc32c import crc32c
 
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.disk import Disk
 from raftkafka.record.compression import UNFOLDED_BYTES_MAX, lazy_buffer
 from raftkafka.record.header import (
@@ -177,11 +177,15 @@ def _unfold(
             continue
         section: Buffer | None = content[HEADER_BYTES:]
         if header.attributes & COMPRESSION_MASK:
+            if len(content) > max_bytes == LOOP_UNFOLDED_BYTES_MAX:
+                return count, plain  # even if it unfolds to little, that may take long
             # The checksum is valid, so records that are too large or malformed were sent that way.
             try:
                 free = room[size : size + min(max_bytes, ROOM_AHEAD_BYTES)]
                 filled = unfold_into(header.compression, content[HEADER_BYTES:], free)
-                section = free[:filled] if filled >= 0 else section_of(content, header, max_bytes=max_bytes)
+                section = (
+                    free[:filled] if filled >= 0 else section_of(content, header, max_bytes=max_bytes, between=pause)
+                )
                 size += len(section)
             except CorruptionError:
                 section = None

@@ -11,13 +11,13 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import partial
-from typing import Final
+from typing import Final, NoReturn
 
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import LeaderEpoch, Offset, TimestampMs
 from raftkafka.ports.disk import Disk
 from raftkafka.record.compression import UNFOLDED_BYTES_MAX
-from raftkafka.record.header import HEADER_BYTES, read_header
+from raftkafka.record.header import HEADER_BYTES, ZSTD, read_header
 from raftkafka.record.iterate import decode_records
 from raftkafka.record.rewrite import section_of
 from raftkafka.record.scanning import TIME_MAX, TIME_MIN
@@ -30,6 +30,8 @@ from raftkafka.storage.steps import RunsSteps, at_once
 HEADERS_CHUNK_BYTES: Final = 64 << 10
 REBUILD_CHUNK_BYTES: Final = 256 << 10
 LIGHT_BYTES: Final = 2 << 20
+LIGHT_ZSTD_BYTES: Final = 256 << 10
+"""The stored size. zstd cannot stop halfway, and takes about 15 ms for so many bytes of empty frames."""
 
 _InBatch = tuple[int, int] | None
 Finished = dict[tuple[object, ...], _InBatch]
@@ -39,7 +41,7 @@ _PAUSE: Final[ContextVar[Callable[[Segment], None] | None]] = ContextVar("pause 
 
 
 class HeavySearchError(Exception):
-    """A batch decompresses to more than `LIGHT_BYTES`. See `only_light`."""
+    """A batch decompresses to more than `LIGHT_BYTES`, or may take long for another reason. See `only_light`."""
 
     def finish(self) -> Finished:
         """Search the batch. This uses nothing but a copy of its bytes, so it may run in a thread."""
@@ -319,18 +321,24 @@ def _find_in(segment: Segment, position: int, batch: StoredBatch, start: int, si
 
 def search_batch(content: bytes, from_delta: int, since_ms: int, *, is_light: bool) -> _InBatch:
     """`find_time` for a whole batch; None if it cannot be decoded. If `is_light`, may raise HeavySearchError."""
+
+    def give_up() -> NoReturn:
+        raise HeavySearchError(content, from_delta, since_ms) from None
+
     try:
         header = read_header(content)
+        if is_light and header.compression == ZSTD and len(content) > LIGHT_ZSTD_BYTES:
+            give_up()
         max_bytes = LIGHT_BYTES if is_light else UNFOLDED_BYTES_MAX
         section = (
-            section_of(content, header, max_bytes=max_bytes)
+            section_of(content, header, max_bytes=max_bytes, between=give_up if is_light else None)
             if header.compression
             else memoryview(content)[HEADER_BYTES:]
         )
         found = find_time(header, section, from_delta, TIME_MIN if header.has_log_append_time else since_ms)
     except ApiError as error:
         if is_light and error.code is ErrorCode.RECORD_LIST_TOO_LARGE:
-            raise HeavySearchError(content, from_delta, since_ms) from None
+            give_up()
         return None
     except CorruptionError:
         return None

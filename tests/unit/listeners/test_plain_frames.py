@@ -2,7 +2,6 @@
 
 import asyncio
 import gc
-import gzip
 import sys
 import uuid
 import weakref
@@ -393,7 +392,8 @@ async def test_another_client_id_reaches_the_dispatch_because_it_may_have_anothe
 
 async def test_compressed_bytes_that_yield_nothing_count_against_the_work_of_a_frame():
     def padded(batch):
-        packed = compressed(batch, 1) + gzip.compress(b"")[:3] + b"\x08" + bytes(6) + b"n" * 50_000 + b"\0\3" + bytes(9)
+        packed = compressed(batch, 1)
+        packed[71:71] = b"\0\0\0\xff\xff" * 10_000  # empty deflate blocks, behind the headers of the batch and of gzip
         packed[8:12] = (len(packed) - 12).to_bytes(4)
         set_attributes(packed, 0, 1)
         return packed

@@ -227,6 +227,20 @@ async def test_keys_and_large_compressed_batches_are_handled_off_the_loop(logs, 
     assert list(await everything(log)) == [0, 2, 4, 5, 6]
 
 
+async def test_a_large_batch_among_small_ones_is_not_tried_on_the_loop(logs, disk, monkeypatch):
+    """Its time does not follow from its records, because it may consist of empty blocks."""
+    monkeypatch.setattr(cleaning_reader, "LOOP_UNFOLDED_BYTES_MAX", 1_000)
+    log = await logs.open(disk, cleanup_policy="compact", segment_ms=10)
+    for value in (b"a", b"b", b"c", Random(1).randbytes(950)):
+        put(log, (1, value), compression=4)
+    put(log, (9, b"rolls the segment"), timestamp=9_000)
+    await logs.flush(log, disk)
+    workers = Workers()
+    await clean(log, workers=workers)
+    assert "_unfold" in workers.threaded
+    assert list(await everything(log)) == [3, 4]
+
+
 @pytest.mark.parametrize("codec", [1, 2, 3, 4])
 async def test_a_superseded_batch_is_decompressed_only_once(logs, disk, monkeypatch, codec):
     log = await logs.open(disk, cleanup_policy="compact", segment_ms=10)

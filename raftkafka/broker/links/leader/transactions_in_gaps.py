@@ -102,7 +102,8 @@ async def producers_with_tombstones(log: Log) -> set[int]:
         """Return the offset from which to read on."""
         for position, header in sliced(iter_headers(records)):
             if firsts.get(header.producer_id, inf) <= header.base_offset:
-                if any(value is None for _, _, value in decode_pairs(records, position, check_crc=False)):
+                rows = decode_pairs(records, position, check_crc=False, between=pause)
+                if any(value is None for _, _, value in rows):
                     found.add(header.producer_id)
                 pause()
         return header.next_offset if records else end

@@ -11,7 +11,7 @@ from raftkafka.broker.links.controller.survey.findings import SCHEMAS_MAX, Findi
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import pause, sliced
 from raftkafka.model.topics import SCHEMAS_TOPIC
 from raftkafka.ports.registry import SchemaCheck
 from raftkafka.ports.source import Wanted
@@ -76,7 +76,7 @@ class Schemas:
     def _add(self, records: bytes, first: int) -> int:
         """Pass on the records from the offset `first`, and return the offset after them. May pause."""
         for header, content in sliced(fetched_batches(records)):
-            rows = [] if header.is_control else decode_pairs(content)
+            rows = [] if header.is_control else decode_pairs(content, between=pause)
             for offset, key, value in sliced(rows):
                 if offset >= first:
                     self._check.add(offset, key, value)
