@@ -24,9 +24,13 @@ if TYPE_CHECKING:
 
 _STEPS: Final = (
     "raftkafka.client.connection.router",
-    "raftkafka.client.admin.admin",
-    "raftkafka.client.consumer.fetcher",
-    "raftkafka.client.consumer.consumer",
+    "raftkafka.client.connection.first_contact",
+    "raftkafka.client.admin",
+    "raftkafka.client.connection.awaited_answers",
+    "raftkafka.client.losses",
+    "raftkafka.client.offsets",
+    "raftkafka.client.validation",
+    "raftkafka.client.consumer",
     "raftkafka.client.consumer.group.assignors",
     "raftkafka.client.consumer.group.member",
     "raftkafka.client.admin.groups",
@@ -40,6 +44,7 @@ _STEPS: Final = (
     "raftkafka.console.api.topics",
     "raftkafka.console.api.topic_changes",
     "raftkafka.console.api.groups",
+    "raftkafka.console.matching",
     "raftkafka.console.api.browsing",
     "raftkafka.console.api.messages",
     "raftkafka.console.api.reassignments",
@@ -53,7 +58,7 @@ _STEPS: Final = (
     "raftkafka.console.api.table",
     "raftkafka.console.served",
 )
-"""In dependency order, so that each step imports little."""
+"""In dependency order, so that each step imports little. A package loads all that its `__init__` imports in one step."""
 
 
 class Console:

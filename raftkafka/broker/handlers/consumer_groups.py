@@ -9,6 +9,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.handlers.group_members import check_group_id, client_of
 from raftkafka.broker.handlers.groups import ANSWER_MAX_BYTES
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.responses.pending import results_of
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.consumer.heartbeats import check_fields
 from raftkafka.model.api import consumer_groups as api
@@ -59,7 +60,7 @@ class ConsumerGroupsHandler:
         self, context: RequestContext, request: api.ConsumerGroupDescribe
     ) -> api.ConsumerGroupDescribeResponse:
         found = await in_slices(self._describe_all, request)
-        groups = [each if isinstance(each, api.DescribedConsumerGroup) else await each for each in found]
+        groups = await results_of(found)
         return api.ConsumerGroupDescribeResponse(groups=tuple(groups))
 
     def _describe_all(self, request: api.ConsumerGroupDescribe) -> list[_Described]:

@@ -13,6 +13,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.handlers.group_members import check_group_id
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.broker.responses.pending import results_of
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api import groups as api
 from raftkafka.model.api.member_software import DescribeMemberSoftware, DescribeMemberSoftwareResponse
@@ -128,7 +129,7 @@ class GroupsHandler:
 
     async def delete(self, context: RequestContext, request: api.DeleteGroups) -> api.DeleteGroupsResponse:
         outcomes = await in_slices(lambda: [self._delete(each) for each in sliced(request.groups_names)])
-        codes = [each if isinstance(each, ErrorCode) else await each for each in outcomes]
+        codes = await results_of(outcomes)
         rows = zip(request.groups_names, codes, strict=True)
         results = await in_slices(
             lambda: [api.DeletedGroup(group_id=name, error_code=code) for name, code in sliced(rows)]

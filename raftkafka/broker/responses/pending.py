@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Generator
+from asyncio.tasks import sleep
+from collections.abc import Awaitable, Callable, Generator, Iterable
 from typing import Any, Final, Self, TypeVar
 
 from raftkafka.broker.turns import in_slices
@@ -16,6 +17,7 @@ from raftkafka.model.errors import ApiError
 
 _LOG: Final = logging.getLogger("raftkafka.broker")
 _R = TypeVar("_R")
+RESULTS_PER_TURN: Final = 1_024
 _Future: Final = asyncio.Future
 """Calls through `super()` take twice as long, and every acknowledged write makes three of them."""
 
@@ -125,6 +127,16 @@ def mapped(outcome: Outcome, change: Callable[[Any], Any]) -> Outcome:
     if type(outcome) is Pending:
         return outcome.map(change)
     return None if outcome is None else change(outcome)
+
+
+async def results_of(outcomes: Iterable[_R | Awaitable[_R]]) -> list[_R]:
+    """Each outcome, or its result if it is awaitable. Awaiting a finished future does not let others run, so this does."""
+    results: list[_R] = []
+    for each in outcomes:
+        results.append(await each if isinstance(each, Awaitable) else each)
+        if not len(results) % RESULTS_PER_TURN:
+            await sleep(0)
+    return results
 
 
 def outcome_of(returned: Any, is_pure: bool) -> Any:

@@ -7,6 +7,7 @@ has read here only moves forward.
 from __future__ import annotations
 
 import asyncio
+from itertools import islice
 from typing import Any, Final
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
@@ -14,6 +15,7 @@ from raftkafka.broker.groups.offset_parts import Rows, split
 from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.responses.error_codes import error_of
+from raftkafka.broker.responses.pending import results_of
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.commits import plan_commit
 from raftkafka.group.consumer.values import FIRST_EPOCH
@@ -51,12 +53,8 @@ class OffsetCopier:
     async def copy(self, request: CopyOffsets) -> CopyOffsetsResponse:
         """Begin the writes of all groups, and then wait for them. A group gets the first error of its writes."""
         outcomes = await in_slices(lambda: [self._begin(each) for each in sliced(request.groups)])
-        codes = []
-        for code, writes in outcomes:
-            responses = [await each if isinstance(each, asyncio.Future) else each for each in writes]
-            errors = [error_of(each) if isinstance(each, Response) else each for each in responses]
-            codes.append(next(filter(None, errors), code))
-        return CopyOffsetsResponse(error_codes=tuple(codes))
+        results = await results_of(each for _, writes in outcomes for each in writes)
+        return CopyOffsetsResponse(error_codes=await in_slices(_codes, outcomes, results))
 
     def _begin(self, copied: CopiedGroup) -> _Outcome:
         try:
@@ -145,6 +143,15 @@ class OffsetCopier:
         if any(each.partition >= len(topic.partitions) for each in copied.partitions):
             raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         return topic.name, topic.mirror
+
+
+def _codes(outcomes: list[_Outcome], results: list[Any]) -> tuple[ErrorCode, ...]:
+    """The code of each group. `results` has those of all writes, in their order. May pause."""
+    codes, rest = [], iter(results)
+    for code, writes in sliced(outcomes):
+        errors = [error_of(each) if isinstance(each, Response) else each for each in sliced(islice(rest, len(writes)))]
+        codes.append(next(filter(None, errors), code))
+    return tuple(codes)
 
 
 def _has_members(group: Group) -> bool:

@@ -3,7 +3,7 @@ import asyncio
 import pytest
 
 from raftkafka.broker.requests.dispatch import routing_table
-from raftkafka.broker.responses.pending import Pending, mapped
+from raftkafka.broker.responses.pending import RESULTS_PER_TURN, Pending, mapped, results_of
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.topics import CreateTopics
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -17,6 +17,20 @@ async def test_listeners_run_in_the_call_that_completes_the_response():
     pending.set_result("a")
     pending.listen(lambda done: seen.append(done.result()))
     assert seen == ["a", "a"]
+
+
+async def test_many_finished_futures_are_not_awaited_in_one_turn():
+    finished, taken = Pending(), []
+    finished.set_result("late")
+
+    def outcomes():
+        for number in range(3 * RESULTS_PER_TURN):
+            taken.append(number)
+            yield finished if number % 2 else "ready"
+
+    waiting = asyncio.create_task(results_of(outcomes()))
+    assert await largest_step(taken.__len__, 3 * RESULTS_PER_TURN) == RESULTS_PER_TURN
+    assert await waiting == ["ready", "late"] * (3 * RESULTS_PER_TURN // 2)
 
 
 async def test_changes_apply_once_and_in_order():

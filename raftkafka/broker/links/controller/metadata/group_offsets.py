@@ -151,11 +151,15 @@ class Groups:
         by_name = {each.name: each for each in topics}
         due = await in_slices(list, self._due(reading, by_name, led, is_final=is_final))
         outcomes = await offset_sending.send(self._context, due)
+        await in_slices(self._note_stored, due, outcomes)
+        return outcomes
+
+    def _note_stored(self, sent: Sequence[CopiedGroup], outcomes: Outcomes) -> None:
+        """May pause, because each group frees its earlier offsets."""
         now = self._now()
-        for group in due:
+        for group in sliced(sent):
             if outcomes[group.group_id] is None:
                 self._stored[group.group_id] = _Stored(group=group, at=now)
-        return outcomes
 
     def _due(self, reading: Reading, topics: Mapping[str, Topic], led: Led, *, is_final: bool) -> Iterator[CopiedGroup]:
         """The groups whose offsets have changed, or were stored long ago."""
