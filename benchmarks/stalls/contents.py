@@ -42,6 +42,7 @@ LOADING: Final = (
     ErrorCode.NOT_COORDINATOR,
     ErrorCode.CONCURRENT_TRANSACTIONS,
     ErrorCode.NOT_LEADER_OR_FOLLOWER,
+    ErrorCode.OFFSET_NOT_AVAILABLE,
 )
 _SALT: Final = bytes(range(16))
 _SALTED: Final = hashlib.pbkdf2_hmac("sha256", PASSWORD.encode(), _SALT, 4096)

@@ -9,6 +9,7 @@ from benchmarks.stalls.kafka_forms import KafkaOnly
 from benchmarks.stalls.row import Kafka, all_but_one, ask, nothing
 from benchmarks.stalls.rows.admin import EVERY_CLIENT
 from benchmarks.stalls.scene import PATIENCE_MS, Scene
+from raftkafka.metadata.group_configs import GROUPS_MAX
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.configs import (
     AlterableConfig,
@@ -55,15 +56,20 @@ def alter(scene: Scene, kind: Any, resource_type: int = ResourceType.TOPIC, key:
     return kind(resources=tuple(resources), timeout_ms=PATIENCE_MS)
 
 
+def _configured_groups(scene: Scene) -> int:
+    """The number of groups with configs is limited, and other rows leave theirs behind."""
+    return min(scene.size, GROUPS_MAX) * 9 // 10
+
+
 def _configure_groups(scene: Scene) -> IncrementalAlterConfigs:
-    """One group for each topic, each with a value of its own."""
+    """The groups are named after topics, and each gets a value of its own."""
     resources = [
         AlterConfigsResource(
             resource_type=ResourceType.GROUP,
             resource_name=name,
             configs=(AlterableConfig(name="streams.acceptable.recovery.lag", value=str(scene.now_ms() + at)),),
         )
-        for at, name in enumerate(scene.topics)
+        for at, name in enumerate(list(scene.topics)[: _configured_groups(scene)])
     ]
     return IncrementalAlterConfigs(resources=tuple(resources), timeout_ms=PATIENCE_MS)
 
@@ -130,7 +136,7 @@ ROWS = [
     *ask(DescribeConfigs, _describe_configs),
     *ask(AlterConfigs, lambda s: alter(s, AlterConfigs)),
     *ask(IncrementalAlterConfigs, lambda s: alter(s, IncrementalAlterConfigs)),
-    *ask(IncrementalAlterConfigs, _configure_groups, "of groups"),
+    *ask(IncrementalAlterConfigs, _configure_groups, "of groups", items=_configured_groups),
     *ask(DescribeConfigs, lambda s: _describe_configs(s, ResourceType.GROUP), "of groups"),
     *ask(
         IncrementalAlterConfigs,
