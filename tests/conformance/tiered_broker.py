@@ -34,6 +34,8 @@ class TieredBroker:
         self.address, self.store, self.is_kafka = address, store, is_kafka
         self.link = Broker(address, is_kafka=is_kafka)
         self.ask = self.link.ask
+        self._timeout_ms = 10_000 if is_kafka else 30_000
+        """Of requests that may be repeated. Kafka is asked again after a timeout, but the node's timeout is its answer."""
         self.answers: dict[str, Any] = {}
         self.epochs: list[int] = [0]
         """The leader epochs in which the story has written. Brokers count them differently across a restart."""
@@ -97,11 +99,11 @@ class TieredBroker:
 
     async def offset(self, topic: str, which: int, *, committed: bool = False) -> tuple[str, int, int, int | str]:
         """The error, the offset, its minute and its epoch. `which` is a minute, or a special timestamp."""
-        # Kafka refuses lookups until it has loaded the remote metadata of a new partition.
+        # Kafka refuses lookups until it has loaded the remote metadata of a new partition, and a remote one may time out.
         return await settled(
-            f"the remote metadata of {topic}",
+            f"an offset of {topic}",
             lambda: self._offset(topic, which, committed),
-            lambda found: not (self.is_kafka and found[0] == "REPLICA_NOT_AVAILABLE"),
+            lambda found: not (self.is_kafka and found[0] in ("REPLICA_NOT_AVAILABLE", "REQUEST_TIMED_OUT")),
         )
 
     async def _offset(self, topic: str, which: int, committed: bool) -> tuple[str, int, int, int | str]:
@@ -109,7 +111,7 @@ class TieredBroker:
         wanted["timestamp"] = which if which < 0 else START_MS + which * MINUTE_MS
         rows = [{"name": topic, "partitions": [wanted]}]
         found = await self.ask(
-            "ListOffsets", 11, replica_id=-1, isolation_level=int(committed), topics=rows, timeout_ms=30_000
+            "ListOffsets", 11, replica_id=-1, isolation_level=int(committed), topics=rows, timeout_ms=self._timeout_ms
         )
         row = found.topics[0].partitions[0]
         minute = -1 if row.timestamp < 0 else min((row.timestamp - START_MS) // MINUTE_MS, 600)
@@ -156,8 +158,14 @@ class TieredBroker:
 
     async def delete(self, topic: str, offset: int) -> tuple[str, int]:
         rows = [{"name": topic, "partitions": [{"partition_index": 0, "offset": offset}]}]
-        row = (await self.ask("DeleteRecords", 2, topics=rows, timeout_ms=30_000)).topics[0].partitions[0]
-        return error(row.error_code), row.low_watermark
+
+        async def once() -> tuple[str, int]:
+            row = (await self.ask("DeleteRecords", 2, topics=rows, timeout_ms=self._timeout_ms)).topics[0].partitions[0]
+            return error(row.error_code), row.low_watermark
+
+        return await settled(
+            f"a deletion in {topic}", once, lambda found: not (self.is_kafka and found[0] == "REQUEST_TIMED_OUT")
+        )
 
     async def epoch_end(self, topic: str, epoch: int) -> tuple[str, int | str, int]:
         rows = [{"topic": topic, "partitions": [{"partition": 0, "current_leader_epoch": -1, "leader_epoch": epoch}]}]
