@@ -21,6 +21,8 @@ RANGE: Final = struct.Struct(">qibh")
 FINISHED: Final = -1
 
 _UNFINISHED: Final = struct.Struct(">17xi")
+_NEAR: Final = 3
+"""The ranges of a large change are mostly neighbours, so a search first tries so many after the previous one."""
 
 
 def is_readable(snapshot: bytes) -> bool:
@@ -42,22 +44,38 @@ def applied(snapshot: bytes, change: bytes) -> bytes | None:
     if not (is_readable(snapshot) and is_readable(change)):
         return None
     ranges, unfinished = bytearray(ranges_in(snapshot)), _UNFINISHED.unpack_from(snapshot)[0]
+    at = previous = 0
     try:
         for first, size, state, deliveries in RANGE.iter_unpack(ranges_in(change)):
             if size <= 0:
                 return None
-            unfinished += _replace(ranges, first, first + size, state, deliveries)
+            at, previous = _find(ranges, first, at if first >= previous else 0), first
+            unfinished += _replace(ranges, at, range(first, first + size), state, deliveries)
     except struct.error:
         return None
     return change[: HEADS[change[0]].size] + ranges if unfinished == _UNFINISHED.unpack_from(change)[0] else None
 
 
-def _replace(ranges: bytearray, first: int, end: int, state: int, deliveries: int) -> int:
-    """Give the offsets from `first` to below `end` a state, and join them with neighbours that have the same. Returns
-    how many records the ranges have gained.
+def _find(ranges: bytearray, offset: int, begin: int) -> int:
+    """The position of the first range from `begin` on that contains `offset`, ends just before it, or lies behind it."""
+
+    def end_at(at: int) -> int:
+        first, size, _, _ = RANGE.unpack_from(ranges, at)
+        return int(first + size)
+
+    positions = range(begin, len(ranges), RANGE.size)
+    for at in positions[:_NEAR]:
+        if end_at(at) >= offset:
+            return at
+    return begin + RANGE.size * bisect_left(positions, offset, key=end_at)
+
+
+def _replace(ranges: bytearray, begin: int, offsets: range, state: int, deliveries: int) -> int:
+    """Give the offsets a state, and join them with neighbours that have the same. `begin` is from `_find`. Returns how
+    many records the ranges have gained.
     """
     step, unpack = RANGE.size, RANGE.unpack_from
-    begin = at = step * bisect_left(range(0, len(ranges), step), first, key=lambda at: sum(unpack(ranges, at)[:2]))
+    at, first, end = begin, offsets.start, offsets.stop
     before = after = b""
     gained = 0 if state == FINISHED else end - first
     new_first, new_end = first, end
