@@ -81,6 +81,10 @@ class CallerView(Protocol):
         """Like Kafka's authorized operations (KIP-430): grants nothing, but spares a request that would be refused."""
         ...
 
+    def demand(self, operation: int, *, api: str) -> None:
+        """Raises ApiError unless the caller may do this to the cluster. `api` names the request in the audit log."""
+        ...
+
     def cluster(self) -> ClusterFigures:
         """Needs DESCRIBE on the cluster, like the metrics with the same figures. May pause."""
         ...

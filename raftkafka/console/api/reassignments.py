@@ -22,6 +22,7 @@ from raftkafka.model.api.cluster import PartitionMetadata
 from raftkafka.model.api.history import DescribePartitionHistoryResponse
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
+from raftkafka.model.rights import AclOperation
 
 Id = Annotated[int, Range(0, INT32_MAX)]
 MOVES_MAX: Final = 10_000
@@ -163,6 +164,8 @@ async def start_reassignment(call: Call[NoQuery, Start]) -> Started:
     if wanted.throttle_bytes_per_s is None:
         await admin.alter_partition_reassignments(targets)
     else:
+        # The throttles are set first, and would slow down the running moves although this one is refused.
+        context.broker.view.demand(AclOperation.ALTER, api="ALTER_PARTITION_REASSIGNMENTS")
         ongoing = await admin.list_partition_reassignments()
         moves = moves_of(ongoing, targets, {key: each.replica_nodes for key, each in now.items()})
         await context.throttle.check({key.topic for key in moves})
