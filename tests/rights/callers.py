@@ -31,7 +31,7 @@ from raftkafka.model.kafka_types import FlexibleWriter, Writer
 from raftkafka.wire.kafka.apis import APIS, VERSIONS
 from raftkafka.wire.kafka.layout import Form
 from raftkafka.wire.kafka.writers import writer_of
-from tests.rights.cluster import errors_in
+from tests.rights.checked import errors_in
 from tests.rights.needs import NODES_ONLY
 from tests.rights.scene import MECHANISM, PASSWORD
 from tests.rights.values import Shape

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import dataclasses
 
 from raftkafka.cli.up.layout import HOST
 from raftkafka.client.connection.connection import Connection
-from raftkafka.model.errors import ErrorCode
+from tests.rights.checked import errors_in
 from tests.support.clusters import Cluster, eventually
 from tests.support.registries import turn_on
 from tests.support.secure_cluster import AUTHORIZER
@@ -64,17 +63,6 @@ class GuardedCluster(Cluster):
 
     def command_prefix(self, node_id):
         return () if self._source is None else ("env", f"PYTHONPATH={self._source}", "PYTHONSAFEPATH=1")
-
-
-def errors_in(value):
-    """The error codes anywhere in a response."""
-    if dataclasses.is_dataclass(value):
-        # A new topic whose configs are left out has not been refused.
-        names = [each.name for each in dataclasses.fields(value) if each.name != "topic_config_error_code"]
-        return {code for name in names for code in errors_in(getattr(value, name))}
-    if isinstance(value, tuple | list):
-        return {code for each in value for code in errors_in(each)}
-    return {int(value)} if isinstance(value, ErrorCode) and value else set()
 
 
 class Operator:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import product
+
 import pytest
 
 from raftkafka.model.rights import AclBinding, PatternType
@@ -140,3 +142,100 @@ def test_each_spelling_of_a_user_counts():
     deny = acl(DENY, Operation.READ, "*", principal="User:former")
     assert not reads(acl(ALLOW, Operation.READ, "*"), deny, caller=caller)
     assert not Rights([acl(ALLOW, Operation.READ, "a"), deny]).allows_on_any(caller, Operation.READ, ResourceType.TOPIC)
+
+
+IMPLIED = {
+    Operation.READ: Operation.DESCRIBE,
+    Operation.WRITE: Operation.DESCRIBE,
+    Operation.DELETE: Operation.DESCRIBE,
+    Operation.ALTER: Operation.DESCRIBE,
+    Operation.ALTER_CONFIGS: Operation.DESCRIBE_CONFIGS,
+}
+
+
+def verdicts(rights, operation, names, caller=ALICE):
+    """The permitted names. The test for one name and that for a long list must agree."""
+    of_many = rights.test_of(rights.grants(caller, operation, ResourceType.TOPIC))
+    permitted = [each for each in names if rights.allows(caller, operation, ResourceType.TOPIC, each)]
+    assert list(filter(of_many, names)) == permitted
+    return permitted
+
+
+def test_an_allow_covers_what_its_operation_includes_and_a_deny_only_its_own():
+    operations = list(Operation)[3:]
+    for given in (Operation.ALL, *operations):
+        allowing = Rights([acl(ALLOW, given, "a")])
+        denying = Rights([acl(DENY, given, "a"), acl(ALLOW, Operation.ALL, "a")])
+        for asked in operations:
+            is_named = given in (asked, Operation.ALL)
+            assert bool(verdicts(allowing, asked, "a")) == (is_named or IMPLIED.get(given) is asked), (given, asked)
+            assert bool(verdicts(denying, asked, "a")) != is_named, (given, asked)
+
+
+PATTERNS = {
+    ("*", False): {"a", "ab", "abc", "abd", "b"},
+    ("ab", False): {"ab"},
+    ("a", True): {"a", "ab", "abc", "abd"},
+    ("ab", True): {"ab", "abc", "abd"},
+    ("abc", True): {"abc"},
+    ("b", False): {"b"},
+}
+"""The names that each literal and prefixed pattern matches."""
+
+
+@pytest.mark.parametrize("is_open", [False, True])
+def test_each_pair_of_an_allow_and_a_deny(is_open):
+    names = sorted(PATTERNS["*", False])
+    for (allowed, by_allow), (denied, by_deny) in product(PATTERNS.items(), repeat=2):
+        acls = [
+            acl(ALLOW, Operation.WRITE, allowed[0], prefixed=allowed[1]),
+            acl(DENY, Operation.WRITE, denied[0], prefixed=denied[1]),
+            acl(ALLOW, Operation.ALL, "b", principal="User:bob"),
+        ]
+        rights = Rights(acls, allow_without_acls=is_open)
+        unnamed = set(names) - by_allow - by_deny - {"b"} if is_open else set()
+        assert verdicts(rights, Operation.WRITE, names) == sorted(by_allow - by_deny | unnamed), acls
+        # Other names than these remain if the ALLOW is a prefix and the DENY is not, or if no ACL names them.
+        has_more = denied[0] != "*" and (is_open or (allowed[1] and not denied[1]))
+        assert rights.allows_on_any(ALICE, Operation.WRITE, ResourceType.TOPIC) == bool(by_allow - by_deny or has_more)
+
+
+def test_names_and_prefixes_of_several_lengths_add_up():
+    acls = [
+        acl(ALLOW, Operation.READ, name, prefixed=is_prefix) for name, is_prefix in (("xyz", 1), ("a", 1), ("b", 0))
+    ]
+    assert verdicts(Rights(acls), Operation.READ, ["a", "ab", "b", "bc", "xy", "xyz"]) == ["a", "ab", "b", "xyz"]
+
+
+@pytest.mark.parametrize(
+    ("acls", "allowed"),
+    [
+        ([acl(ALLOW, Operation.ALL, "orders")], True),
+        ([acl(ALLOW, Operation.READ, "orders")], False),
+        ([acl(ALLOW, Operation.WRITE, "orders", kind=ResourceType.TRANSACTIONAL_ID)], False),
+        ([acl(ALLOW, Operation.WRITE, "orders"), acl(DENY, Operation.READ, "*")], True),
+        (
+            [
+                acl(ALLOW, Operation.WRITE, "a"),
+                acl(ALLOW, Operation.WRITE, "b"),
+                acl(DENY, Operation.ALL, "a", prefixed=True),
+            ],
+            True,
+        ),
+    ],
+)
+def test_only_acls_of_the_operation_decide_about_any_topic(acls, allowed):
+    assert Rights(acls).allows_on_any(ALICE, Operation.WRITE, ResourceType.TOPIC) is allowed
+
+
+@pytest.mark.parametrize(
+    ("client", "is_allowed", "is_denied"), [("%2", True, True), ("%3", False, False), ("", False, True)]
+)
+def test_a_zone_applies_to_lists_too(client, is_allowed, is_denied):
+    caller = Caller(principal="User:alice", host=f"fe80::1{client}")
+    acls = [
+        acl(ALLOW, Operation.READ, "a", host="fe80::1%2"),
+        acl(ALLOW, Operation.READ, "b"),
+        acl(DENY, Operation.READ, "b", host="fe80::1%2"),
+    ]
+    assert verdicts(Rights(acls), Operation.READ, "ab", caller) == ["a"] * is_allowed + ["b"] * (not is_denied)
