@@ -126,6 +126,9 @@ class Pod:
         while lacks_image or not self._has_volumes() or self.name in self._kubelet.unscheduled:
             if self.deleted.wait(_POLL_S):
                 return
+        # `deleted` lags behind the API server, where another pod may already have this name.
+        if (current := self._api.get(self._path)) is None or current["metadata"]["uid"] != self.uid:
+            return
         machine = f"machine-{self.manifest['metadata']['labels'].get('apps.kubernetes.io/pod-index', 0)}"
         self._api.call("POST", f"{self._path}/binding", {"metadata": {"name": self.name}, "target": {"name": machine}})
         namespace, self.address = self._kubelet.network.attach()
