@@ -49,6 +49,7 @@ def settings(cluster: Cluster, node_id: int) -> Settings:
 
 
 @pytest.mark.release
+@pytest.mark.timeout(600)  # ten starts of a node, most of them one after the other and under load
 async def test_copies_of_different_moments_become_another_cluster(new_cluster: ClusterFactory) -> None:
     cluster = new_cluster(3, {"metadata.log.max.record.entries.between.snapshots": "5"})
     cluster.start()

@@ -15,7 +15,7 @@ from raftkafka.adapters.tracing import OpenTelemetryTracer
 from raftkafka.adapters.tracing.export import otlp_exporter
 from raftkafka.client import Consumer, Producer, TopicPartition
 from raftkafka.client.tracing import TracedProducer, process
-from tests.support.spans import collector
+from tests.support.spans import Collected, collector
 
 if TYPE_CHECKING:
     from tests.support.cluster_fixtures import ClusterFactory
@@ -49,28 +49,32 @@ async def test_a_record_from_its_producer_to_its_consumer(
         assert (processed.trace_id, processed.parent_id) == (sent.trace_id, sent.span_id)
         assert sent.service == processed.service == "shop"
 
-        async def of_the_nodes() -> bool:
-            return bool(collecting.named("Produce") and collecting.named("CreateTopics") and collecting.named("Fetch"))
+        async def successful() -> list[Collected]:
+            """The producer may have been refused first, for example by a node that was not the leader yet."""
+            return [each for each in collecting.named("Produce") if each.attributes["raftkafka.error_code"] == "NONE"]
 
-        await cluster.eventually(of_the_nodes, "the nodes have sent what they did")
-        [produced] = [
-            each
-            for each in collecting.named("Produce")
-            if each.attributes["messaging.client.id"] == "raftkafka-producer"
-        ]
+        async def fetches() -> list[Collected]:
+            return collecting.named("Fetch")
+
+        await cluster.eventually(fetches, "a fetch has arrived")
+        [produced] = await cluster.eventually(successful, "the produce has arrived")
+        assert produced.attributes["messaging.client.id"] == "raftkafka-producer"
         assert produced.service == "raftkafka"
         assert int(produced.instance) in cluster.node_ids
         assert produced.attributes["messaging.destination.name"] == "orders"
-        assert produced.attributes["raftkafka.error_code"] == "NONE"
 
         async def with_its_parts() -> bool:
             parts = {each.name for each in collecting.spans if each.parent_id == produced.span_id}
             return parts == {"append", "wait for replicas"}
 
         await cluster.eventually(with_its_parts, "the parts of the produce have arrived")
-        created = {each.span_id: each for each in collecting.named("CreateTopics")}
-        committed = [each for each in collecting.named("commit metadata") if each.parent_id in created]
-        assert committed
+
+        async def commits() -> list[Collected]:
+            """Each node exports on its own timer, so the controller's spans may come last."""
+            created = {each.span_id for each in collecting.named("CreateTopics")}
+            return [each for each in collecting.named("commit metadata") if each.parent_id in created]
+
+        committed = await cluster.eventually(commits, "the commit of the topic has arrived")
         assert all(int(str(each.attributes["raftkafka.raft.applied_index"])) > 0 for each in committed)
 
 

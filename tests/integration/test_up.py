@@ -58,9 +58,9 @@ class Up:
         return {int(found[1]): child for child, text in commands.items() if (found := re.search(r"node-(\d)\.p", text))}
 
 
-def rk(*arguments: str, data: bytes = b"", tool: str = RK) -> str:
+def rk(*arguments: str, data: bytes = b"", tool: str = RK, port: int = PORT) -> str:
     done = subprocess.run(
-        [tool, *arguments, "--bootstrap-server", f"127.0.0.1:{PORT}"], input=data, capture_output=True, check=False
+        [tool, *arguments, "--bootstrap-server", f"127.0.0.1:{port}"], input=data, capture_output=True, check=False
     )
     assert done.returncode == 0, done.stderr
     return done.stdout.decode()
@@ -96,6 +96,7 @@ def test_a_killed_node_is_started_again(tmp_path):
 
 
 @pytest.mark.core
+@pytest.mark.timeout(400)
 def test_a_node_grows_into_a_cluster_with_its_topics(tmp_path):
     with Up(tmp_path):
         rk("topic", "create", "orders", "--partitions", "2")
@@ -112,7 +113,8 @@ def test_a_node_grows_into_a_cluster_with_its_topics(tmp_path):
             time.sleep(0.5)
         others = {node: process for node, process in up.nodes().items() if node != 1}
         os.kill(up.nodes()[1], signal.SIGKILL)
-        rk("produce", "orders", data=b"four\n")
+        # On a busy machine, node 1 may be away for longer than a command waits for its first connection.
+        rk("produce", "orders", "--timeout-ms", f"{PATIENCE_S * 1000:.0f}", data=b"four\n", port=PORT + 1)
         up.hears("node 1 is ready again")
         assert others.items() <= up.nodes().items()
     # Without --nodes, it starts all existing nodes.
@@ -168,6 +170,7 @@ def test_a_secured_cluster_prints_what_its_clients_need(tmp_path, monkeypatch):
         assert (done.returncode, done.stdout) == (1, b"")
 
 
+@pytest.mark.timeout(400)
 def test_the_schema_registry_joins_an_existing_cluster_and_grows_with_it(tmp_path):
     from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 

@@ -553,27 +553,31 @@ async def test_what_would_leave_no_majority_is_refused(tmp_path):
         await leader.propose(b"goes on", timeout_s=PATIENCE_S)
 
 
+async def add_at_leader(cluster, voter, timeout_s):
+    """The leader changes if a busy machine holds the loop for an election timeout."""
+    while True:
+        with suppress(NotLeaderError):
+            return await (await cluster.leader()).add_voter(voter, timeout_s=timeout_s)
+
+
 async def test_only_a_node_that_is_there_and_up_to_date_is_added(tmp_path):
     async with cluster_of(tmp_path, 3) as cluster:
-        leader = await cluster.leader()
-        nobody = RaftVoter(node_id=NodeId(9), host="127.0.0.1", port=_free_port())
+        unreachable = RaftVoter(node_id=NodeId(9), host="127.0.0.1", port=_free_port())
         with pytest.raises(ApiError, match="cannot connect to"):
-            await leader.add_voter(nobody, timeout_s=0.1)
+            await add_at_leader(cluster, unreachable, 0.1)
         with pytest.raises(ApiError, match="cannot connect to"):
-            await leader.add_voter(replace(nobody, host="no\0host"), timeout_s=0.1)
-        absent = RaftVoter(node_id=NodeId(9), host="127.0.0.1", port=leader.port)
+            await add_at_leader(cluster, replace(unreachable, host="no\0host"), 0.1)
         with pytest.raises(ApiError, match="node 9 is not connected as an observer") as refused:
-            await leader.add_voter(absent, timeout_s=0.1)
+            await add_at_leader(cluster, replace(unreachable, port=cluster.nodes[1].port), 0.1)
         assert refused.value.code is ErrorCode.REQUEST_TIMED_OUT
-        await cluster.start(4, listening=True)
-        await until(lambda: leader.is_connected(NodeId(4)))
+        observer = await cluster.start(4, listening=True)
         with pytest.raises(ApiError) as refused:
-            await leader.add_voter(voter_of(cluster, 4, b"x" * 16), timeout_s=1)
+            await add_at_leader(cluster, voter_of(cluster, 4, b"x" * 16), PATIENCE_S)
         assert refused.value.code is ErrorCode.INVALID_VOTER_KEY
-        follower = next(node for node in cluster.nodes.values() if node is not leader and node.node_id != 4)
+        follower = next(node for node in cluster.nodes.values() if not node.is_leader and node is not observer)
         with pytest.raises(NotLeaderError):
             await follower.add_voter(voter_of(cluster, 4), timeout_s=1)
-        assert voter_ids(leader) == [1, 2, 3]
+        assert voter_ids(await cluster.leader()) == [1, 2, 3]
 
 
 @pytest.mark.long
