@@ -30,6 +30,7 @@ SEEDS = {
 _FRESH = "--first $RAFTKAFKA_SEED"
 _HUNT = "python -m tests.simulation.mutation_table"
 _CHURN = "python -m benchmarks.soak --only churn --seed $RAFTKAFKA_SEED"
+_PREVIOUS = "python -m tests.compatibility.previous"
 _KAFKAS = "jars-kafka-4.4 jars-kafka-2.8 jars-kafka-2.4"
 
 
@@ -69,6 +70,15 @@ PARTS = with_pytest(
         Part("rights-1", commands=(f"python -m tests.rights {_FRESH} --count 20",)),
         Part("rights-2", commands=("python -m tests.rights --first $((RAFTKAFKA_SEED + 20)) --count 20",)),
         Part("upgrade", tests="compatibility/test_upgrade*.py"),
+        Part("previous-pages", commands=(f"{_PREVIOUS} pages",)),
+        Part("previous-examples", commands=(f"{_PREVIOUS} examples",)),
+        Part("previous-unit", commands=(f"{_PREVIOUS} unit",)),
+        *[
+            Part(f"previous-integration-{share}", commands=(f"{_PREVIOUS} integration --share {share} --of 4",))
+            for share in range(1, 5)
+        ],
+        Part("previous-runbooks", commands=(f"{_PREVIOUS} runbooks",), needs="jars-kafka-4.4 jars-mirror-4.3"),
+        Part("previous-console", commands=(f"{_PREVIOUS} console",)),
         Part("histories", commands=(f"python -m tests.histories {_FRESH} --count 1000",), needs="jars-kafka-4.4"),
         Part("wrong-answers", commands=(f"python -m tests.histories.falsifying {_FRESH}",), needs="jars-kafka-4.4"),
         Part(

@@ -63,13 +63,13 @@ def release(commit: str) -> Release:
         # The interpreter is a symlink, and its target may have been removed.
         if not installed.exists() or not found.python.exists():
             shutil.rmtree(found.directory, ignore_errors=True)
-            _check_out(commit, found.directory)
+            check_out(commit, found.directory)
             _install(found)
             installed.touch()
     return found
 
 
-def _check_out(commit: str, directory: Path) -> None:
+def check_out(commit: str, directory: Path) -> None:
     archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode != 0:
         raise HistoryMissingError(

@@ -1,0 +1,101 @@
+"""A checkout of the previous release in which today's product replaces its own.
+
+The old package is deleted, so neither a test nor a child process can import it.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+import raftkafka
+from tests.compatibility.previous.selection import Selection, has_tests, usable_in
+from tests.compatibility.release import PREVIOUS_RELEASE, ROOT, check_out
+
+PRODUCT: Final = ("raftkafka", "deploy", "pyproject.toml", "setup.py", "MANIFEST.in", "requirements.lock")
+FETCHED: Final = (".tools", ".conformance")
+"""Where the Makefile puts the programs of others that tests run."""
+CANDIDATES: Final = {
+    "pages": ("pages/test_pages.py", "pages/test_tutorial.py"),
+    "examples": ("examples/test_projects.py",),
+    "unit": tuple(f"unit/{each}/**/test_*.py" for each in ("client", "testing", "cli")),
+    "integration": ("integration/test_*.py",),
+    "runbooks": ("runbooks/test_*.py",),
+    "console": ("console/test_*.py",),
+}
+"""The areas whose tests act as a user does, with their patterns below tests/."""
+OF_THE_REPOSITORY: Final = "test_benchmark_*.py"
+"""The benchmarks are not offered to users."""
+PYTEST_SETTINGS: Final = "previous.toml"
+PLUGIN: Final = "previous_outcomes"
+
+
+def make_tree(tree: Path) -> dict[str, list[str]]:
+    """Create the directory, and return the files that have a selected test, for each area."""
+    check_out(PREVIOUS_RELEASE, tree)
+    old_version = _version_in(tree)
+    assert old_version != raftkafka.__version__, (
+        f"only the version tells the packages apart, and both are {old_version}"
+    )
+
+    selection = Selection(tree, usable_in(tree))
+    files = {area: sorted(_candidates(tree, patterns)) for area, patterns in CANDIDATES.items()}
+    # A file may import from another, so all are read before one is written.
+    texts = {file: selection.text_of(file) for each in files.values() for file in each}
+    for file, text in texts.items():
+        file.write_text(text, encoding="utf-8")
+
+    shutil.copy(tree / "pyproject.toml", tree / PYTEST_SETTINGS)
+    shutil.copy(Path(__file__).with_name("outcomes.py"), tree / f"{PLUGIN}.py")
+    _replace_product(tree)
+    # The tests of the pages copy the files that git tracks.
+    for arguments in (["init", "--quiet"], ["add", "."]):
+        subprocess.run(["git", *arguments], cwd=tree, check=True)
+    for name in FETCHED:
+        (tree / name).symlink_to(ROOT / name)
+    return {
+        area: [str(file.relative_to(tree)) for file in each if has_tests(texts[file])] for area, each in files.items()
+    }
+
+
+def environment_of(tree: Path) -> dict[str, str]:
+    """An installation by an old test would point the developer's environment at the tree."""
+    path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
+    return {**os.environ, "PATH": path, "RAFTKAFKA_INSTALL": "no"}
+
+
+def other_versions(tree: Path) -> Iterator[str]:
+    """A complaint for each way in which an old test could start a package other than today's."""
+    program = [sys.executable, "-c", "import raftkafka; print(raftkafka.__version__)"]
+    for command in (program, ["rk", "--version"]):
+        for directory in (tree, tree.parent):
+            printed = subprocess.check_output(command, cwd=directory, env=environment_of(tree), text=True)
+            if raftkafka.__version__ not in printed.split():
+                yield f"{command[0]} in {directory} runs {printed.strip()}, not {raftkafka.__version__}"
+
+
+def _candidates(tree: Path, patterns: tuple[str, ...]) -> Iterator[Path]:
+    for pattern in patterns:
+        found = [file for file in (tree / "tests").glob(pattern) if not file.match(OF_THE_REPOSITORY)]
+        assert found, f"the previous release has no tests/{pattern}"
+        yield from found
+
+
+def _replace_product(tree: Path) -> None:
+    for name in PRODUCT:
+        if (ROOT / name).is_dir():
+            shutil.rmtree(tree / name)
+            shutil.copytree(ROOT / name, tree / name)
+        else:
+            shutil.copy2(ROOT / name, tree / name)
+
+
+def _version_in(tree: Path) -> str:
+    text = (tree / "raftkafka" / "__init__.py").read_text(encoding="utf-8")
+    return re.search(r'^__version__.* = "(.+)"', text, re.MULTILINE)[1]

@@ -1,0 +1,32 @@
+"""Today's lists of interfaces keep every line of the previous release's. `test_lists.py` holds the code to them."""
+
+import subprocess
+
+import pytest
+
+from tests.compatibility import facts
+from tests.compatibility.lists import LISTS
+from tests.compatibility.release import PREVIOUS_RELEASE, ROOT
+
+pytestmark = pytest.mark.release
+
+FOLDER = "tests/compatibility/lists"
+EDITED: dict[str, str] = {}
+"""Facts that were edited by hand since that release, such as a wider type, each with its reason."""
+
+
+def git(*arguments):
+    return subprocess.check_output(["git", *arguments], cwd=ROOT, text=True)
+
+
+def test_no_line_has_changed_or_gone_without_a_reason(tmp_path):
+    listed = git("ls-tree", "--name-only", f"{PREVIOUS_RELEASE}:{FOLDER}").split()
+    names = [name for name in listed if name.endswith(".txt")]
+    today = {each.path.name: facts.read(each.path) for each in LISTS}
+    assert names
+    broken = set()
+    for name in names:
+        (tmp_path / name).write_text(git("show", f"{PREVIOUS_RELEASE}:{FOLDER}/{name}"), encoding="utf-8")
+        found = facts.difference(facts.read(tmp_path / name), today[name])
+        broken |= {*found.removed, *found.changed, *found.required}
+    assert broken == set(EDITED)
