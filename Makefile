@@ -25,7 +25,7 @@ include tools/install.mk tools/lint.mk tools/coverage.mk
 
 .PHONY: help demo test test-all ci-parts release-check bench docs dist wheels clean distclean
 .PHONY: conformance conformance-jars conformance-clients conformance-programs conformance-kazoo jars-flink histories
-.PHONY: sim enumerate sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz fuzz-compiled chaos
+.PHONY: sim enumerate mutants sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz fuzz-compiled chaos
 .PHONY: test-console test-alerts test-runbooks test-systemd test-containers test-chart test-upgrade test-pythons
 .PHONY: test-floors test-applications test-machines
 
@@ -138,6 +138,9 @@ sim: $(VENV)/.installed-test ## the cluster in a simulator; SEED=n replays one, 
 
 enumerate: $(VENV)/.installed-test ## each crash, damaged file and failing disk call of short scripts; JOBS=m, EVERY=n takes a slice, CASE=name replays one
 	@$(BIN)/python -m tests.enumeration $(CASE) --jobs $(or $(JOBS),2) --every $(or $(EVERY),1) --seed $(or $(SEED),1)
+
+mutants: $(VENV)/.installed-test ## bugs in the rules that no unit test catches; AREAS="name ...", SINCE=revision for the lines of a change, SAMPLE=n, SEED=n
+	@$(BIN)/python -m tests.mutants $(AREAS) $(if $(SINCE),--since $(SINCE)) $(if $(SAMPLE),--sample $(SAMPLE) --seed $(or $(SEED),1))
 
 sim-bugs: sim-bugs-broker sim-bugs-others ## the simulator finds every deliberate bug; JOBS=m
 
