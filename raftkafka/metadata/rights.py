@@ -41,8 +41,8 @@ def why_not_acl(acl: AclBinding) -> str | None:
         return "Resource name should not be empty"
     if acl.resource_type == AclResourceType.CLUSTER and acl.resource_name != CLUSTER_NAME:
         return f"The only valid name for the CLUSTER resource is {CLUSTER_NAME}"
-    kind, colon, name = acl.principal.partition(":")
-    if not (kind and colon and name):
+    kind, _, name = acl.principal.partition(":")
+    if not (kind and name):
         return f"expected a string in format principalType:principalName but got {acl.principal}"
     if not acl.host:
         return "Host should not be empty"
@@ -75,7 +75,7 @@ def set_credential(draft: Draft, _: RaftIndex, command: SetScramCredential) -> E
         return ErrorCode.UNACCEPTABLE_CREDENTIAL
     if command.credential is None and key not in draft.credentials:
         return ErrorCode.RESOURCE_NOT_FOUND
-    if command.credential is not None and key not in draft.credentials and len(draft.credentials) >= CREDENTIALS_MAX:
+    if key not in draft.credentials and len(draft.credentials) >= CREDENTIALS_MAX:
         return ErrorCode.POLICY_VIOLATION
     draft.set_credential(key, command.credential)
     return ErrorCode.NONE

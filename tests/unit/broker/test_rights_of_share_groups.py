@@ -50,6 +50,10 @@ def checked(request, proceed=lambda passed: response_of(type(passed))(), *, leve
         ("own", "m", None, SHARE_GROUPS, NONE),
         ("own", "m", ("own", "hidden"), SHARE_GROUPS, NO_TOPIC),
         ("own", "m" * 37, ("hidden",), SHARE_GROUPS, ErrorCode.INVALID_REQUEST),
+        ("own", "m" * 36, ("hidden",), SHARE_GROUPS, NO_TOPIC),
+        ("own", "", ("hidden",), SHARE_GROUPS, ErrorCode.INVALID_REQUEST),
+        ("own", "", ("own",), SHARE_GROUPS - 1, NONE),  # with the rights, the handler reports the faults
+        ("own", "m", ("hidden",), SHARE_GROUPS - 1, ErrorCode.UNSUPPORTED_VERSION),
         ("seen", "", ("hidden",), SHARE_GROUPS, NO_GROUP),
         ("seen", "", ("hidden",), SHARE_GROUPS - 1, ErrorCode.UNSUPPORTED_VERSION),
     ],
@@ -63,6 +67,7 @@ def test_a_heartbeat_is_checked_in_kafkas_order(group, member, topics, level, co
 def test_a_session_needs_read_on_its_group_and_leaves_the_topics_to_the_handler(kind):
     context = RequestContext(listener="", client_address="")
     assert checked(kind(group_id="seen", member_id="m", session_epoch=1)).error_code is NO_GROUP
+    assert checked(kind(group_id="", member_id="m", session_epoch=1)).error_code is NONE  # the handler refuses it
     assert checked(kind(group_id="read", member_id="m", session_epoch=1), context=context).error_code is NONE
     assert [context.why_not_read(context, name) for name in ("read", "seen")] == [NONE, NO_TOPIC]
 

@@ -164,6 +164,16 @@ async def test_only_nodes_send_envelopes_and_only_with_requests_of_clients(secur
         assert (await handler(NODE, wrong)).error_code is E.INVALID_REQUEST
 
 
+async def test_a_controller_without_an_authorizer_leaves_the_check_to_the_broker(secured):
+    """It would otherwise carry out the request of any user."""
+    secured.create("orders", 1)
+    secured.controller.guard = None
+    handler = EnvelopeHandler(controller=secured.controller, envelopes=envelope)
+    with pytest.raises(ApiError, match="SECURITY_DISABLED"):
+        await handler(NODE, envelope.enclose_request(ANN, DELETE))
+    assert "orders" in secured.store.image.topic_ids
+
+
 async def test_an_unknown_id_reaches_no_handler(secured):
     row = DeleteRecordsPartition(topic_id=UNKNOWN_ID, partition=0, offset=0)
     assert codes(secured.checked(DeleteRecords(partitions=(row,))).partitions) == [E.UNKNOWN_TOPIC_ID]

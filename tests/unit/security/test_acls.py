@@ -117,6 +117,8 @@ def test_writing_to_any_topic(acls, allowed):
         ("fe80::1", "fe80::1%2", True),
         ("fe80:0:0:0:0:0:0:1%2", "fe80::1%2", True),
         ("fe80::1%3", "fe80::1%2", False),
+        ("fe80::%2/64", "fe80::1%2", True),
+        ("no%address", "no%address", True),
         ("localhost", "127.0.0.1", False),
         ("10.0.0.0/33", "10.0.0.0", False),
     ],

@@ -16,7 +16,7 @@ from raftkafka.model.api.tiers import DescribeTiers, DescribeTiersResponse, Tier
 from raftkafka.model.errors import ErrorCode as E
 from tests.rights import grants
 from tests.rights.api_table import CASES, FIRST, SECOND, batch, commit_row, id_of, producing
-from tests.rights.checked import bare, checked
+from tests.rights.checked import NotingAuthorizer, bare, checked
 from tests.rights.grants import Right, exactly
 
 NO_TOPIC, NO_GROUP = E.TOPIC_AUTHORIZATION_FAILED, E.GROUP_AUTHORIZATION_FAILED
@@ -175,6 +175,14 @@ def test_without_acks_the_permitted_rows_are_written_and_the_connection_learns_o
     found = checked(make(*NAMES), exactly(*[f"WRITE TOPIC {each}" for each in writable]), answer=None)
     assert (found.response, found.context.unanswered) == (None, code)
     assert found.passed == ([make(*writable)] if writable else [])
+
+
+def test_a_right_that_arrives_during_the_check_of_a_write_without_acks_counts(monkeypatch):
+    verdicts = iter([False])
+    monkeypatch.setattr(NotingAuthorizer, "allows", lambda *asked: next(verdicts, True))
+    request = producing(batch(), acks=0)(FIRST)
+    found = checked(request, (), answer=None)
+    assert (found.passed, found.context.unanswered) == ([request], E.NONE)
 
 
 def test_a_forbidden_transactional_id_adds_no_partition_to_its_transaction():

@@ -128,7 +128,7 @@ def test_a_client_cannot_fill_the_memory_with_decisions(monkeypatch, tests_made)
 
 
 def test_the_lists_of_visible_topics_are_bounded(monkeypatch):
-    monkeypatch.setattr(module, "LISTINGS_MAX", 3)
+    monkeypatch.setattr(module, "LISTINGS_MAX", 4)  # a caller and its grants take an entry each
     authorizer = Cluster(WRITES).authorizer
     first = authorizer.visible_topics(ANN, TOPICS)
     assert authorizer.visible_topics(ANN, TOPICS) is first

@@ -4,8 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from raftkafka.broker.authorization import topics
 from raftkafka.model.api import requests
+from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.committed_offsets import OffsetCommit
+from raftkafka.model.api.node_files import CheckNodeFiles
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.errors import ErrorCode
 from raftkafka.wire.native import envelope
@@ -89,3 +92,18 @@ def test_the_right_to_a_name_commits_no_offset_under_the_id_of_another_topic(nod
     before, row = node.state(), replace(commit_row(FIRST), topic_id=id_of(SECOND))
     assert errors_in(node.ask(OffsetCommit(group_id="mixed", topics=(row,)), user)) == {ErrorCode.UNKNOWN_TOPIC_ID}
     assert node.state() == before
+
+
+def test_only_a_node_gets_the_hashes_of_the_cluster_secret(node):
+    request = CheckNodeFiles(all_nodes=False)
+    assert not node.ask(request, ROOT).trust.secrets
+    assert node.ask(request, node_id=2).trust.secrets
+
+
+def test_the_controller_checks_an_automatic_creation_again(node, monkeypatch):
+    """The topic may have been deleted, or the right removed, since the broker has checked the request."""
+    monkeypatch.setattr(topics, "why_not_create", lambda access, name: ErrorCode.NONE)
+    user = node.user_with(grants.exactly("DESCRIBE TOPIC gone"))
+    response = node.ask(Metadata(topics=("gone",), allow_auto_topic_creation=True), user)
+    assert errors_in(response) == {ErrorCode.TOPIC_AUTHORIZATION_FAILED}
+    assert "gone" not in node.parts.store.image.topic_ids

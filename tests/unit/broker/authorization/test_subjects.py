@@ -1,6 +1,7 @@
 """The rights that each route of the schema registry needs, from docs/guides/schema-registry.md."""
 
 import json
+import logging
 from types import SimpleNamespace
 
 import pytest
@@ -187,3 +188,22 @@ async def test_a_starting_node_answers_only_if_it_has_no_acls_to_wait_for(state)
         await callers_of(state, NotingAuthorizer(grants.EVERYTHING), is_current=False).ask(caller(), request)
     assert refused.value.code is ErrorCode.BROKER_NOT_AVAILABLE
     assert (await callers_of(state, None, is_current=False).ask(caller(), request)).body == b"[1]"
+
+
+async def test_without_acls_every_subject_is_listed(state):
+    listed = await callers_of(state, None).ask(caller(), AskRegistry(target="/subjects"))
+    assert set(json.loads(listed.body)) == {"sale", "wage", "owned", ":.x:a"}
+
+
+@pytest.mark.parametrize("has_acls", [False, True])
+async def test_a_change_is_audited_only_with_acls(caplog, has_acls):
+    caplog.set_level(logging.INFO, "raftkafka.audit")
+
+    async def change(request, rights):
+        rights.note_change()
+
+    authorizer = NotingAuthorizer(()) if has_acls else None
+    callers = Callers(registry=SimpleNamespace(answer=change), authorizer=authorizer, is_current=lambda: True)
+    await callers.ask(caller(), AskRegistry(method="DELETE", target="/subjects/sale?permanent=true"))
+    told = [(each["event"], each["principal"], each["api"]) for each in map(json.loads, caplog.messages)]
+    assert told == [("schemas changed", "User:ann", "DELETE /subjects/sale")] * has_acls

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.model.api import name_of, requests
+from raftkafka.model.api import name_of, requests, response_of
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch
-from raftkafka.model.errors import ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.wire.kafka.apis import APIS, VERSIONS
 from tests.rights import grants
 from tests.rights.api_table import CASES, FIRST, SECOND
@@ -25,6 +25,7 @@ def outcome(case, request, rights):
     """The error codes, the requests that reach the handler, and the audited rights."""
     found = checked(request, rights, at_controller=case.at_controller)
     errors, passed = found.errors, found.passed
+    assert isinstance(found.response, ApiError | response_of(type(request)))
     if isinstance(request, IN_SESSIONS) and passed:
         names = [each.topic_id.rstrip(b"-").decode() for each in request.partitions]
         codes = [found.context.why_not_read(found.context, each) for each in names]

@@ -77,7 +77,7 @@ class Link:
 
 
 class Port:
-    def __init__(self, world, **settings) -> None:
+    def __init__(self, world, guard=None, **settings) -> None:
         self.world = world
         self.lease = True
         numbers = iter(range(100, 10_000))
@@ -90,6 +90,7 @@ class Port:
             has_lease=lambda: self.lease,
             new_session=lambda: (next(numbers), bytes(16)),
             timeout_s=2.0,
+            guard=guard,
         )
 
     async def connect(self, link: Link | None = None, **request) -> Link:
