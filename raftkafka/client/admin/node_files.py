@@ -16,7 +16,7 @@ _WAIT_S: Final = 5.0
 async def check(
     router: Router, read: Callable[[CheckNodeFiles], Awaitable[CheckNodeFilesResponse]]
 ) -> CheckNodeFilesResponse:
-    """Releases up to 0.5.0 have nothing to report. During an upgrade, another broker may answer for the new nodes."""
+    """Releases before 0.5.0 have nothing to report. During an upgrade, another broker may answer for the new nodes."""
     try:
         return await read(CheckNodeFiles())
     except ApiError as error:

@@ -15,7 +15,7 @@ _WAIT_S: Final = 5.0
 async def describe(
     router: Router, read: Callable[[DescribeProblems], Awaitable[DescribeProblemsResponse]]
 ) -> DescribeProblemsResponse:
-    """Releases up to 0.5.0 have nothing to report. During an upgrade, another broker may answer for the new nodes."""
+    """Releases before 0.5.0 have nothing to report. During an upgrade, another broker may answer for the new nodes."""
     try:
         return await read(DescribeProblems())
     except ApiError as error:
