@@ -10,6 +10,7 @@ LIMIT_S = 70 * 60
 """It ends a part that hangs. A patient part gets little processor time until the others are done."""
 ENVIRONMENT = {"RAFTKAFKA_EXAMPLES": "0.1", "RAFTKAFKA_RAFT_SEEDS": "2"}
 
+_SCENARIOS = "python -m tests.simulation --scenario all"
 _CLIENTS = (
     "client_releases",
     "kafka_clients",
@@ -46,10 +47,17 @@ PARTS = with_pytest(
         Part("docs", tests="pages/test_site.py", commands=("make docs",)),
         Part("rights", tests="rights"),
         Part("lint", commands=("make lint",), needs="linters", is_patient=True),
-        Part("simulator", tests="simulation extremes", is_patient=True),
+        Part("simulator-1", tests="simulation/test_[a-l]*.py", is_patient=True),
+        Part("simulator-2", tests="simulation", is_patient=True),
         Part(
-            "seeds", commands=("python -m tests.simulation --scenario all --seeds 3 --both-appends",), is_patient=True
+            "seeds",
+            commands=(
+                f"{_SCENARIOS} --first 2 --seeds 1 --both-appends",  # in this seed, the journals wrap
+                f"{_SCENARIOS} --first 3 --seeds 2",
+            ),
+            is_patient=True,
         ),
+        Part("extremes", tests="extremes", is_patient=True),
         Part("enumeration", tests="enumeration", commands=("python -m tests.enumeration --every 40",), is_patient=True),
         Part(
             "fuzz",
