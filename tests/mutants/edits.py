@@ -57,6 +57,8 @@ def _decides_nothing(node: ast.AST) -> bool:
             return bool(NO_DECISION.fullmatch(ast.unparse(called)))
         case ast.If(test=ast.Name(id="TYPE_CHECKING")) | ast.Assign(targets=[ast.Name(id="__all__" | "__slots__")]):
             return True
+        case ast.keyword(arg="strict"):  # of `zip`, where it is an assertion
+            return True
         case ast.If() | ast.For():
             return all(map(_decides_nothing, node.body + node.orelse))
     return isinstance(node, ast.Assert | ast.JoinedStr)
@@ -129,7 +131,7 @@ class _Edits:
                 members = _alternatives(union)
             case _:
                 return
-        if len(members) < 2 or any(isinstance(each, ast.Starred) for each in members):
+        if len({*map(ast.unparse, members)}) < 2 or any(isinstance(each, ast.Starred) for each in members):
             return
         for index, member in enumerate(members):
             probes = self._if_equal(parent.left, member) if isinstance(parent, ast.Compare) else self._if_run(node)
