@@ -138,7 +138,7 @@ class BackupService:
             self._restore_task.cancel()
             self._restorer = None
             if wanted is not None:
-                self._restorer = Restorer(self._context, self._sources, wanted)
+                self._restorer = Restorer(self._context, self._sources, wanted, self._services.clock)
                 self._restore_task.start(TaskKind.RESTORE, self._restorer.run)
         if image.backup.running is None:
             self._sources.forget_restore()

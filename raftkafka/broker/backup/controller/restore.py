@@ -30,7 +30,7 @@ from raftkafka.broker.controller.context import ControllerContext, Plan
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.commands import AlterTopicConfigs, Command, NoteTime, SetRestore
+from raftkafka.metadata.commands import AlterTopicConfigs, Command, SetRestore
 from raftkafka.metadata.decide import restores, restoring_topics
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.backup import DescribedRestore
@@ -41,6 +41,7 @@ from raftkafka.model.ids import TopicId, TopicIdPartition
 from raftkafka.model.kafka_types import fitted
 from raftkafka.model.listing import some
 from raftkafka.model.slices import sliced
+from raftkafka.ports.clock import Clock
 from raftkafka.ports.object_store import BadObjectError, StoreError
 from raftkafka.storage.backup.points import Point
 
@@ -67,10 +68,11 @@ class _Targets(NamedTuple):
 class Restorer:
     """The controller's work on one restore. It never gives up: only the operator cancels a restore."""
 
-    def __init__(self, context: ControllerContext, sources: BackupSources, restore: Restore) -> None:
+    def __init__(self, context: ControllerContext, sources: BackupSources, restore: Restore, clock: Clock) -> None:
         self.restore = restore
         self._context = context
         self._sources = sources
+        self._clock = clock
         self._problems = node_problems()
         self._fills: Fills | None = None
         """None until the logs are being filled."""
@@ -171,9 +173,8 @@ class Restorer:
         times = await restore_retention.read_first_times(
             reader, prefix, point, targets, fixed=fixed, has_gaps=bool(gaps)
         )
-        # Each entry of the metadata is dated by the controller's clock, and that time never goes back.
-        await self._commit(lambda image: [NoteTime(time_ms=image.time_ms)])
-        now_ms = self._context.store.image.time_ms
+        # The metadata's time covers a clock that has gone back. It is that of the last change, which may be hours ago.
+        now_ms = max(self._clock.now_ms(), self._context.store.image.time_ms)
         raised = await in_slices(restore_retention.raised_limits, point, targets, times, fixed=fixed, now_ms=now_ms)
         report = replace(report, notes=(*report.notes, *await in_slices(restore_retention.notes_on, raised)))
         if gaps:
