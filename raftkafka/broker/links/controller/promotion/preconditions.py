@@ -151,8 +151,6 @@ def check_settled(sealed: Sequence[Topic], led: Led) -> None:
                 raise not_yet(f"the leader of {name} here has not stopped copying")
             if not row.final.is_settled:
                 raise not_yet(f"the replicas of {name} here are not in sync")
-            if row.final.open_transactions and topic.mirror.state is MirrorState.FORCING:
-                raise not_yet(f"the open transactions of {name} are being aborted")
 
 
 async def check_checksums(
