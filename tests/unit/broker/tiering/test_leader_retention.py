@@ -1,0 +1,205 @@
+"""The leader deletes uploaded records only by a time that it can trust, and only as far as it knows their age."""
+
+from contextlib import AsyncExitStack
+from dataclasses import replace
+
+import pytest
+
+from raftkafka.broker.jobs.problems import node_problems
+from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.tiering.leader_retention import LeaderRetention
+from raftkafka.broker.tiering.remote_retention import retained_despite_loss, retained_from
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.ports.object_store import BadObjectError, StoreError, Versioned
+from tests.unit.broker.tiering.uploaded import NOW_MS, uploaded
+
+HOUR_MS = 3_600_000
+BATCH_BYTES = 79
+
+
+class Leader:
+    """A node with one partition, and the clocks of the node and the store, in hours."""
+
+    def __init__(self, tier):
+        self.tier, self.node_h, self.store_h, self.commits = tier, 0, None, []
+        tier.check_leader, tier.store.get_versioned = self.check_leader, self.read_owner
+
+    def check_leader(self, epoch):
+        if epoch != self.tier.leader_epoch:
+            raise ApiError(ErrorCode.FENCED_LEADER_EPOCH)
+        return self.tier
+
+    async def read_owner(self, _):
+        return None if self.store_h is None else Versioned(b"", 1, self.store_h * HOUR_MS)
+
+    async def raise_start(self, tier, start):
+        self.commits.append(start)
+
+    def now_ms(self):
+        return self.node_h * HOUR_MS
+
+    def start(self, *, node_h, store_h):
+        self.tier.restart()
+        self.node_h, self.store_h, self.tier.remote, self.commits = node_h, store_h, self, []
+        return LeaderRetention(self.tier.objects, self)
+
+    def configure(self, **config):
+        self.tier.log.reconfigure(replace(self.tier.log.config, **config))
+
+    def lose(self, suffix):
+        self.tier.store.objects = {key: each for key, each in self.tier.store.objects.items() if suffix not in key}
+        self.tier.restart()
+
+    async def start_despite_loss(self, now_ms=0):
+        return await retained_despite_loss(self.tier, self.tier.objects, now_ms)
+
+
+@pytest.fixture
+async def leading(monkeypatch):
+    """Makes a partition with a segment for each of the hours. The first `sent` are uploaded, two of them in a page."""
+    monkeypatch.setattr("raftkafka.broker.tiering.segment_upload.PAGE_SEGMENTS", 2)
+
+    async def make(sent=3, hours=(10, 20, 30)):
+        tier = await stack.enter_async_context(uploaded(retention_ms=HOUR_MS))
+        for count, hour in enumerate(hours):
+            tier.append(hour * HOUR_MS)
+            tier.roll()
+            if count < sent:
+                await tier.upload()
+        return Leader(tier)
+
+    async with AsyncExitStack() as stack:
+        yield make
+
+
+async def test_uploaded_records_expire_by_the_stores_time_if_the_node_is_ahead(leading):
+    """That is an error only if it keeps records."""
+    leader = await leading()
+    for store_h in (25, 22):
+        await leader.start(node_h=25, store_h=store_h).apply(leader.tier)
+        assert leader.commits == [2]
+    for store_h, commits, cause in [(15, [1], "10 h ahead"), (5, [], "20 h ahead"), (None, [], "owner is missing")]:
+        with pytest.raises(StoreError, match=cause):
+            await leader.start(node_h=25, store_h=store_h).apply(leader.tier)
+        assert leader.commits == commits
+
+
+async def test_records_that_were_never_uploaded_expire_without_the_store(leading):
+    leader = await leading(sent=0)
+    await leader.start(node_h=25, store_h=None).apply(leader.tier)
+    assert leader.commits == [2]
+
+
+async def test_the_store_is_not_asked_for_its_time_while_nothing_expires(leading):
+    leader = await leading(sent=1)
+    leader.tier.store.get_versioned = None
+    await leader.start(node_h=11, store_h=None).apply(leader.tier)
+    assert leader.commits == []
+
+
+async def test_the_records_of_a_lost_manifest_also_expire_only_by_a_confirmed_time(leading):
+    leader = await leading()
+    leader.lose(".manifest")
+    for store_h, commits in [(40, [3]), (25, [])]:
+        with pytest.raises(BadObjectError):
+            await leader.start(node_h=40, store_h=store_h).apply(leader.tier)
+        assert leader.commits == commits
+
+
+async def test_a_leader_that_was_deposed_during_its_downloads_deletes_nothing(leading):
+    leader = await leading(sent=1)
+    leader.tier.store.fails = lambda *_: setattr(leader.tier, "leader_epoch", 1)
+    with pytest.raises(ApiError):
+        await leader.start(node_h=25, store_h=25).apply(leader.tier)
+    assert leader.commits == []
+
+
+async def test_a_partition_that_is_no_longer_tiered_commits_no_start(leading):
+    leader = await leading(sent=0)
+    retention = leader.start(node_h=25, store_h=25)
+    leader.tier.remote = None
+    assert not await retention.apply(leader.tier)
+    assert leader.commits == []
+
+
+async def test_a_jump_of_the_clock_deletes_nothing_and_is_a_problem_while_it_would(leading):
+    leader = await leading(sent=1)
+    retention = leader.start(node_h=1, store_h=25)
+    for node_h, is_problem in [(11, False), (25, True), (1, False)]:
+        leader.node_h = node_h
+        await retention.apply(leader.tier)
+        retention.check_clock()
+        assert (bool(node_problems().current(TaskKind.TIER_RETENTION)), leader.commits) == (is_problem, []), node_h
+
+
+async def test_a_head_that_misstates_what_is_left_is_written_again(leading):
+    leader = await leading()
+    tier, head = leader.tier, leader.tier.head
+    for fields, is_stale in [({}, False), ({"start": 1}, True), ({"start_epoch": -1}, True)]:
+        tier.head = replace(head, **fields)
+        assert await leader.start(node_h=1, store_h=1).apply(tier) == is_stale, fields
+    tier.head = head
+    assert await retained_from(tier, tier.objects, 15 * HOUR_MS) == (1, True)
+    assert await retained_from(tier, tier.objects, 40 * HOUR_MS) == (3, False)
+
+
+async def test_local_segments_are_not_judged_after_the_partition_has_changed_during_the_downloads(leading):
+    leader = await leading(sent=1)
+    tier = leader.tier
+    for change, start in [({}, 3), ({"head": replace(tier.head, generation=9)}, 1), ({"leader": None}, 1)]:
+        tier.restart()
+        tier.store.fails = lambda *_, change=change: vars(tier).update(change)
+        assert await retained_from(tier, tier.objects, 40 * HOUR_MS) == (start, False), change
+
+
+async def test_a_head_whose_records_are_all_deleted_needs_no_manifest(leading):
+    leader = await leading(sent=1)
+    leader.tier.raise_start(1)
+    leader.lose(".manifest")
+    leader.tier.store.fails = lambda *_: True
+    assert (await retained_from(leader.tier, leader.tier.objects, 25 * HOUR_MS)).start == 2
+    assert await leader.start_despite_loss(25 * HOUR_MS) == 1
+
+
+async def test_a_limit_of_zero_applies_to_uploaded_records(leading):
+    leader = await leading(hours=(0,))
+    leader.configure(retention_ms=0)
+    assert [await leader.start_despite_loss(each) for each in (0, 1)] == [0, 1]
+    leader.configure(retention_ms=-1, retention_bytes=0)
+    assert await leader.start_despite_loss() == 1
+
+
+@pytest.mark.parametrize(
+    ("lost", "starts"),
+    [("nothing", [0, 1, 2, 3, 3]), (".page", [0, 0, 2, 3, 3]), (".manifest", [0, 0, 0, 3, 3])],
+)
+async def test_the_segments_of_a_lost_listing_expire_together(leading, lost, starts):
+    """The fourth segment is only local. It counts for the size, but stays."""
+    leader = await leading(hours=(10, 20, 30, 40))
+    leader.lose(lost)
+    assert [await leader.start_despite_loss(each * HOUR_MS) for each in (11, 21, 31, 41, 51)] == starts
+    for batches, start in zip((4, 3, 2, 1, 0), starts, strict=True):
+        leader.configure(retention_ms=-1, retention_bytes=batches * BATCH_BYTES)
+        assert await leader.start_despite_loss() == start, batches
+
+
+async def test_deleted_segments_of_a_page_do_not_hold_up_later_ones(leading):
+    leader = await leading(hours=(50, 20, 30))
+    leader.tier.raise_start(1)
+    assert await leader.start_despite_loss(25 * HOUR_MS) == 2
+
+
+async def test_a_lost_manifest_expires_by_age_only_if_a_local_append_bounds_that(leading):
+    """Its records may lack timestamps. The last uploaded segment or the next one was appended no earlier."""
+    leader = await leading(sent=1, hours=(0,))
+    tier = leader.tier
+    leader.lose(".manifest")
+    assert [await leader.start_despite_loss(NOW_MS + HOUR_MS + each) for each in (0, 1)] == [0, 1]
+    with tier.log.cleanup.found_in_store(1):
+        tier.log.cleanup.advance_log_start(1)
+    tier.log.cleanup.delete_old_segments(now_ms=0, high_watermark=1)
+    assert await leader.start_despite_loss(40 * HOUR_MS) == 0
+    tier.append(0)
+    assert await leader.start_despite_loss(40 * HOUR_MS) == 1
+    tier.log.truncation.truncate_fully_and_start_at(5)
+    assert await leader.start_despite_loss(40 * HOUR_MS) == 0
