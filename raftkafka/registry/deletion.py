@@ -12,7 +12,7 @@ from raftkafka.model.slices import sliced
 from raftkafka.registry import records
 from raftkafka.registry.call import Call
 from raftkafka.registry.state import State
-from raftkafka.registry.values import LATEST, Version
+from raftkafka.registry.values import LATEST, Version, qualified
 from raftkafka.schemas.errors import Code, RegistryError
 
 _NAMED_MAX: Final = 100
@@ -74,9 +74,10 @@ def delete_version(state: State, call: Call) -> int:
 def delete_context(state: State, call: Call) -> None:
     """Delete a context that has no versions. The default context always stays."""
     name = call.context.strip(":")
-    call.require(call.scope, AclOperation.DELETE)
-    state.check_writable(call.scope)
-    if not call.scope or state.starting_with(call.context):
+    scope = qualified("", call.context)  # Not `call.scope`, which the query may turn into any subject.
+    call.require(scope, AclOperation.DELETE)
+    state.check_writable(scope)
+    if not scope or state.starting_with(call.context):
         raise RegistryError(Code.CONTEXT_NOT_EMPTY, f"The context '{name}' is not empty")
     if name in state.contexts:
         call.records.append(records.of_context(name).tombstone())
