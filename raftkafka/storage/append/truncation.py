@@ -108,7 +108,7 @@ class LogTruncation:
         return None if is_stale() else table
 
     def truncate_to(self, offset: Offset) -> None:
-        """Remove everything from `offset` on; the log end becomes `offset`, or the start of the batch it lies in.
+        """Remove everything from `offset` on, and a batch in which it lies. The log then ends with its last batch.
 
         Raises:
             DiskFullError: nothing was changed, unless the log is `offline` now.

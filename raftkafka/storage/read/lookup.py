@@ -178,14 +178,15 @@ def cut(segment: Segment, position: int, next_offset: int) -> None:
 
 
 def locate(segment: Segment, offset: int) -> tuple[int, int] | None:
-    """(position, base offset) of the batch that contains `offset`; None when the segment ends before it.
+    """The position of the batch that contains `offset`, and the end offset of the batch before it.
 
-    If compaction has removed that batch, return the position of the next batch and the end offset of the previous one.
+    If compaction has removed that batch, the next one counts. None when the segment ends before `offset`.
     """
     end = segment.base_offset
-    for at, batch in headers_from(segment, search_from(segment, offset)):
+    # The search begins at an earlier batch, because compaction may have left a gap between the two.
+    for at, batch in headers_from(segment, search_from(segment, offset - 1)):
         if batch.last_offset >= offset:
-            return at, batch.base_offset if batch.base_offset <= offset else end
+            return at, end
         end = batch.last_offset + 1
     return None
 
