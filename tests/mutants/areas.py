@@ -12,10 +12,16 @@ AREAS = {
     "broker/zookeeper/guard.py broker/handlers/envelope.py",
     "replica": "replica metadata/election.py broker/replication/answers.py broker/replication/isr.py "
     "broker/replication/truncations.py",
+    "partition": "broker/partitions/partition.py broker/partitions/roles.py broker/partitions/fitness.py "
+    "broker/partitions/head_rules.py broker/partitions/purgatory.py broker/produce/commits.py "
+    "storage/append/truncation.py broker/logs/log_remover.py broker/logs/found_logs.py broker/logs/flusher.py",
     "transaction": "transaction storage/producers broker/transactions",
     "group": "group",
     "share": "share broker/shares/acknowledging.py broker/shares/dead_letters.py broker/shares/share_partition.py "
     "broker/groups/share_states.py",
+    "coordinators": "broker/coordinators/log.py broker/coordinators/shards.py broker/groups/offset_writer.py "
+    "broker/groups/shard.py broker/groups/journal.py broker/shares/stored.py broker/shares/syncing.py "
+    "broker/shares/state_exchange.py broker/shares/gaps.py",
     "recovery": "storage/recovery storage/directory/opening.py broker/logs/damaged_copies.py",
     "journal": "storage/journal broker/logs/journal_*.py",
     "cleanup": "storage/cleanup broker/logs/retention.py broker/tiering/*_retention.py broker/tiering/local_removal.py",
@@ -23,6 +29,11 @@ AREAS = {
     "broker/backup/controller/live_objects.py",
     "points": "storage/backup broker/backup/*/consistent_cut.py broker/backup/controller/point_*.py "
     "broker/backup/controller/expiry.py broker/backup/controller/restore_plan.py metadata/decide/restores.py",
+    "restore": "broker/backup/controller/restore.py broker/backup/controller/restore_fill.py "
+    "broker/backup/controller/restore_retention.py broker/backup/controller/group_offsets.py "
+    "broker/backup/controller/backup_rounds.py broker/object_store/takeover.py metadata/applying/backups.py",
+    "links": "broker/links/controller/metadata/group_offsets.py broker/links/controller/metadata/topic_stopper.py "
+    "broker/links/leader/copied_offsets.py metadata/decide/link_rights.py",
     "promotions": "broker/links/controller/promotion metadata/decide/promotions.py metadata/applying/mirroring.py "
     "broker/partitions/mirror_rules.py",
     "registry": "registry",
