@@ -1,0 +1,110 @@
+"""Each failed record reaches the program once, and holds back commits until the program has read on."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+
+import pytest
+
+from raftkafka.client import ApiError, ErrorCode, RecordsLostError, losses
+from raftkafka.client.losses import WATCHING, Loss, Losses, Outputs
+from tests.unit.client.virtual_time import in_virtual_time
+
+REFUSAL = ApiError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, "no right")
+
+
+def loss(total, *, handled=0, error=REFUSAL):
+    made = Loss(error, total)
+    made.handled.update(range(handled))
+    return made
+
+
+def losses_of(*given):
+    made = Losses()
+    for each in given:
+        made.add(each)
+    return made
+
+
+def test_the_error_counts_the_unhandled_records_and_names_their_first_cause():
+    handled, unexpected = loss(2, handled=2, error=KeyError()), ValueError("x")
+    assert (losses_of(handled).error(), losses_of(handled).report()) == (None, None)
+    for given, code, cause, text in (
+        ([loss(1)], REFUSAL.code, REFUSAL, "1 record was not acknowledged: no right"),
+        (
+            [handled, loss(3, handled=1, error=unexpected), loss(4)],
+            ErrorCode.INVALID_RECORD,
+            unexpected,
+            "6 records were not acknowledged: ValueError('x')",
+        ),
+    ):
+        for error in (losses_of(*given).error(), losses_of(*given).report()):
+            assert (error.code, error.__cause__, error.message, error.count) == (code, cause, text, int(text[0]))
+
+
+def test_a_loss_is_reported_once_and_stands_until_it_is_forgotten():
+    known = losses_of(loss(1))
+    assert (known.report().count, known.report(), known.error().count) == (1, None, 1)
+    known.add(loss(2))
+    known.forget_raised()
+    assert (known.error().count, known.report().count, known.added) == (2, 2, 2)
+
+
+def test_old_losses_become_one_sum_without_those_that_the_program_knows(monkeypatch):
+    monkeypatch.setattr(losses, "LOSSES_MAX", 3)
+    known, old = losses_of(loss(1)), loss(4)
+    known.report()
+    for each in (loss(2, handled=2, error=KeyError()), old, loss(8), loss(16), loss(32)):
+        known.add(each)
+    old.handled.add(0)
+    known.add(loss(64))
+    old.handled.add(1)  # too late
+    error = known.report()
+    assert (error.count, error.__cause__) == (3 + 8 + 16 + 32 + 64, REFUSAL)
+    assert losses_of(*[loss(1, handled=1) for _ in range(7)]).error() is None
+
+
+def test_an_earlier_loss_does_not_replace_a_cancellation_or_an_exit():
+    for ending, has_given_up in ((None, False), (KeyError(), False), (SystemExit(), True)):
+        known = losses_of(loss(1))
+        with pytest.raises(RecordsLostError):
+            known.raise_at_end(ending, has_given_up=has_given_up)
+        known.raise_at_end(ending, has_given_up=has_given_up)
+    for ending in (asyncio.CancelledError(), SystemExit()):
+        losses_of(loss(1)).raise_at_end(ending, has_given_up=False)
+        assert "1 record was not acknowledged" in ending.__notes__[0]
+
+
+def test_a_context_belongs_once_to_each_open_reader():
+    def watched():
+        closed, first, second = Outputs(), Outputs(), Outputs()
+        closed.watch_this_context()
+        closed.close()
+        for each in (first, second, first):
+            each.watch_this_context()
+        assert WATCHING.get() == (first, second)
+
+    contextvars.Context().run(watched)
+
+
+class Sender:
+    def __init__(self):
+        self._is_running, self.flushes = True, 0
+
+    async def _flush_outputs(self, outputs):
+        self.flushes += 1
+
+
+@in_virtual_time
+async def test_a_commit_waits_for_each_running_producer_of_an_open_reader():
+    outputs, senders = Outputs(), [Sender() for _ in range(3)]
+    outputs.add(senders[0])
+    outputs.add(senders[1])
+    senders[0]._is_running = False
+    outputs.add(senders[2])
+    await outputs.confirm()
+    assert ([each.flushes for each in senders], outputs.has_any) == ([0, 1, 1], True)
+    outputs.close()
+    outputs.add(senders[1])
+    assert not outputs.has_any
