@@ -105,6 +105,9 @@ async def test_a_commit_waits_for_each_running_producer_of_an_open_reader():
     outputs.add(senders[2])
     await outputs.confirm()
     assert ([each.flushes for each in senders], outputs.has_any) == ([0, 1, 1], True)
+    outputs.losses.add(loss(1))
+    with pytest.raises(RecordsLostError):
+        await outputs.confirm()
     outputs.close()
     outputs.add(senders[1])
     assert not outputs.has_any

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import inspect
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -16,6 +18,7 @@ from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.shape import STRING_MAX_CHARS
+from raftkafka.model.slices import PAUSE
 from raftkafka.model.topics import TRANSACTIONS_TOPIC
 from raftkafka.ports.peer import PeerUnavailableError
 from raftkafka.record.build import encode_values
@@ -102,6 +105,9 @@ async def test_a_refusal_appends_nothing_and_becomes_an_error_that_producers_kno
         (asked,) = leader.asked
         assert (asked.transactional_id, asked.producer_id, asked.producer_epoch) == ("shop", 7, 4)
         assert (asked.verify_only, asked.transaction_version) == ((False, 2) if adds else (True, 0))
+    leader.world.lease = False
+    assert await leader.world.verifier.admit([leader.orders], "shop", (7, 4), adds=True) is E.NOT_LEADER_OR_FOLLOWER
+    leader.world.lease = True
     leader.world.delete(leader.world.coordinators)
     assert await codes(leader.send(row(leader.orders))) == [E.NOT_ENOUGH_REPLICAS]
     assert leader.ends() == (0, 0)
@@ -172,7 +178,9 @@ async def test_batches_that_cannot_open_a_transaction_get_the_logs_answer_unveri
 
 async def test_only_transactional_batches_of_different_producers_spoil_a_request(leader):
     orders, bills = leader.orders, leader.bills
-    for other in (row(bills, producer=(7, 5)), row(bills, producer=(8, 4))):
+    bare = row(bills, producer=(8, 4), size=HEADER_BYTES)
+    bare.records[8:12] = (HEADER_BYTES - 12).to_bytes(4, "big")
+    for other in (row(bills, producer=(7, 5)), row(bills, producer=(8, 4)), bare):
         assert await codes(leader.send(row(orders), other)) == [E.INVALID_PRODUCER_ID_MAPPING] * 2
     assert await codes(leader.send(row(orders), row(bills, producer=(8, 0), attributes=0))) == [E.NONE] * 2
 
@@ -197,11 +205,8 @@ async def test_no_request_overtakes_an_earlier_one_of_its_transactional_id(leade
     early = leader.send(row(orders, 3))
     assert await codes(first) == [E.NONE, E.NOT_ENOUGH_REPLICAS]
     late = leader.send(row(orders, 4))
-    assert [await asyncio.wait_for(codes(each), 5) for each in (second, early, late)] == [
-        [E.NONE, E.NONE],
-        [E.NONE],
-        [E.NONE],
-    ]
+    answers = [await asyncio.wait_for(codes(each), 5) for each in (second, early, late, leader.send())]
+    assert answers == [[E.NONE, E.NONE], [E.NONE], [E.NONE], []]
     assert not leader.world.verifier.queued
 
 
@@ -233,7 +238,26 @@ async def test_the_coordinators_own_node_admits_a_few_added_partitions_without_a
     assert is_admitted(shop.orders), "an open transaction needs no coordinator"
 
 
-async def test_the_coordinator_sweeps_its_shards(shop):
+async def test_a_request_that_was_queued_during_a_pause_goes_first(shop, monkeypatch):
+    def interrupt():
+        PAUSE.set(None)
+        queued.append(shop.appends(client, replace(request, partitions=(shop.row(0), row(shop.orders)))))
+
+    monkeypatch.setattr("raftkafka.model.slices.FEW_ROWS", 0)
+    await shop.add()
+    client, queued = RequestContext(listener="PLAINTEXT", client_address="test"), []
+    request = Produce(acks=1, timeout_ms=1, partitions=(shop.row(0),), transactional_id=shop.name)
+    context = contextvars.copy_context()
+    context.run(PAUSE.set, interrupt)
+    paused = context.run(shop.appends, client, request)
+    assert (await codes(paused), queued[0].done()) == ([E.NONE], True)
+
+
+async def test_the_coordinator_sweeps_its_shards_and_outlives_their_failures(shop, monkeypatch, failed_tasks):
+    with monkeypatch.context() as patch:
+        patch.setattr(shop.shard, "sweep", lambda: 1 / 0)
+        await shop.world.transactions.sweep()
+    assert failed_tasks == [TaskKind.TRANSACTION_EXPIRY]
     shop.world.clock.now_ms = lambda: 1 << 40
     await shop.world.transactions.sweep()
     await settled()

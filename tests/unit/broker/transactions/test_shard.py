@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
+import weakref
 
 import pytest
 
@@ -11,12 +13,13 @@ from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.jobs.runner import GRACE_S
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.transactions import shard
-from raftkafka.broker.transactions.changes import CONCURRENT_WAIT_S, STORE_TIMEOUT_S
+from raftkafka.broker.transactions.changes import CONCURRENT_WAIT_S, STORE_TIMEOUT_S, wake
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.slices import FEW_ROWS, PAUSE
 from raftkafka.transaction.decide import EPOCH_MAX
 from raftkafka.transaction.records import TransactionRecord
 from raftkafka.transaction.transaction import TransactionState
-from tests.unit.broker.transactions.shards import EXPIRATION_MS, NOW_MS, settled, transaction
+from tests.unit.broker.transactions.shards import EXPIRATION_MS, NOW_MS, Coordinator, settled, transaction
 from tests.unit.broker.transactions.shards import coordinator as coordinator  # noqa: PLC0414 - the fixture
 
 E, S = ErrorCode, TransactionState
@@ -68,6 +71,28 @@ async def test_a_load_that_restarts_sends_no_outcome_twice(coordinator, monkeypa
     await asyncio.sleep(2)
     assert failed_tasks.pop() is TaskKind.TRANSACTION_LOAD
     assert len(coordinator.markers) == 1
+
+
+async def test_a_transaction_that_raises_holds_up_neither_the_load_nor_the_sweep(
+    coordinator, monkeypatch, failed_tasks
+):
+    monkeypatch.setattr("raftkafka.broker.transactions.timeouts.left_ms", lambda *_, **__: 1 / 0)
+    monkeypatch.setattr(shard.decide, "is_expired", lambda known, **_: known.state is S.EMPTY or 1 / 0)
+    await coordinator.load(transaction(), transaction("idle", S.EMPTY))
+    coordinator.shard.sweep()
+    await settled()
+    assert [each.transactional_id for each in coordinator.shard] == ["shop"]
+    assert failed_tasks == [TaskKind.TRANSACTION_TIMEOUTS, TaskKind.TRANSACTION_EXPIRY]
+    failed_tasks.clear()
+
+
+async def test_a_closed_shard_is_freed_at_once_although_a_transaction_is_open():
+    coordinator = Coordinator()
+    await coordinator.load(transaction())
+    freed = weakref.ref(coordinator.shard)
+    coordinator.shard.close()
+    del coordinator.shard, coordinator.log.commit_earlier_records
+    assert freed() is None
 
 
 # Requests
@@ -151,6 +176,19 @@ async def test_a_request_that_has_waited_is_answered_once(coordinator):
     assert await following is E.NONE
     assert len(coordinator.shard.get("shop").partitions) == 3
     await asyncio.sleep(STORE_TIMEOUT_S)  # no timer of theirs may fail later
+
+
+async def test_a_request_that_expires_while_others_are_woken_is_not_decided(coordinator):
+    coordinator.delivery.clear()
+    await coordinator.load(transaction(state=S.PREPARE_COMMIT))
+    answers = [coordinator.add() for _ in range(FEW_ROWS + 1)]
+    changes = coordinator.shard.waiting.pop("shop")
+    last = list(changes)[-1]
+    context = contextvars.copy_context()
+    context.run(PAUSE.set, lambda: last.answer.done() or last.expire())
+    context.run(wake, coordinator.shard, changes)
+    coordinator.delivery.set()
+    assert await asyncio.gather(*answers) == [E.NONE] * FEW_ROWS + [E.CONCURRENT_TRANSACTIONS]
 
 
 async def test_a_failure_while_deciding_reaches_only_its_request(coordinator, monkeypatch):

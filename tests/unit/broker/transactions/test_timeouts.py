@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import weakref
 
 import pytest
 
@@ -48,7 +49,9 @@ async def test_a_deadline_is_due_from_its_very_moment_and_rings_once_per_retry()
     assert (deadlines.is_due("shop"), deadlines.due()) == (True, ["shop"])
     await asyncio.sleep(2.75 * AGAIN_S)
     deadlines.stop()
-    assert len(rung) == 3
+    freed = weakref.ref(deadlines)
+    del deadlines
+    assert (len(rung), freed()) == (3, None)
 
 
 async def test_a_new_coordinator_aborts_each_transaction_when_its_time_is_over(coordinator):
@@ -117,5 +120,15 @@ async def test_an_abort_that_raises_does_not_keep_the_others_open(coordinator, m
     monkeypatch.setattr(timeouts.decide, "abort", abort)
     await coordinator.load(transaction("broken"), transaction())
     await asyncio.sleep(10.5)
+    assert (coordinator.state(), set(failed_tasks)) == (S.COMPLETE_ABORT, {TaskKind.TRANSACTION_TIMEOUTS})
+    failed_tasks.clear()
+
+
+async def test_a_pass_that_raises_is_followed_by_another(coordinator, monkeypatch, failed_tasks):
+    await coordinator.load(transaction())
+    with monkeypatch.context() as patch:
+        patch.setattr(timeouts.Aborts, "run", lambda _: 1 / 0)
+        await asyncio.sleep(10.3)
+    await asyncio.sleep(AGAIN_S)
     assert (coordinator.state(), set(failed_tasks)) == (S.COMPLETE_ABORT, {TaskKind.TRANSACTION_TIMEOUTS})
     failed_tasks.clear()

@@ -73,6 +73,15 @@ async def test_a_partition_gives_way_to_the_next_when_its_turn_is_over(seconds, 
 
 
 @in_virtual_time
+async def test_a_partition_has_one_handler_even_if_places_are_free():
+    run = Run(a_second, concurrency=8)
+    for _ in range(2):
+        run.dispatch.start_turns()
+        await settled()
+    assert run.seen == [(0, 0), (1, 0)]
+
+
+@in_virtual_time
 async def test_a_handler_that_never_waits_lets_the_loop_run_after_each_slice():
     loop, turned = asyncio.get_running_loop(), []
 
@@ -218,14 +227,40 @@ async def test_a_partition_waits_for_the_thread_of_an_earlier_run():
     assert run.finished() == [3, 3]
 
 
-async def test_a_plain_handler_runs_in_a_thread_that_ends_with_the_run():
+async def test_a_plain_handler_is_awaited_in_a_thread_that_ends_with_the_run():
+    def handle(record):
+        threads.add(threading.current_thread())
+        if record.offset == 2:
+            raise KeyError
+
     run, threads = Run(None), set()
-    run.dispatch = Dispatch(
-        run, lambda _: threads.add(threading.current_thread()), concurrency=1, overdue_s=100, threads={}
-    )
+    run.dispatch = Dispatch(run, handle, concurrency=2, overdue_s=100, threads={})
     await run.until_idle()
     await run.dispatch.close()
-    assert (run.finished(), threading.current_thread() in threads) == ([3, 3], False)
+    assert (max(run.finished()), type(run.dispatch.error)) == (2, KeyError)
+    assert threading.current_thread() not in threads
     for each in threads:
         each.join(10)
         assert not each.is_alive()
+
+
+@in_virtual_time
+async def test_a_handler_that_closes_the_run_goes_on_but_its_record_is_repeated():
+    async def handle(record):
+        await run.dispatch.close()
+        await asyncio.sleep(1)
+        went_on.set()
+
+    run, went_on = Run(handle, concurrency=1), asyncio.Event()
+    await run.until_idle()
+    assert (run.dispatch.is_over, went_on.is_set()) == (True, False)
+    await went_on.wait()
+    assert run.finished() == [0, 0]
+
+
+@in_virtual_time
+async def test_an_exit_ends_the_run_while_other_handlers_still_work():
+    run = Run(a_second)
+    run.dispatch.start_turns()
+    run.dispatch.fail(SystemExit())
+    assert (run.dispatch.is_over, len(run.dispatch.busy)) == (True, 2)

@@ -120,3 +120,19 @@ async def test_a_reader_that_absorbs_a_cancellation_and_reads_on_has_finished():
     reads.last.begin(Caller(task, cancellations=1))
     stops.last.end(Caller(task, cancellations=1))
     assert (reads.positions(), stops.positions()) == ([3], [0])
+
+
+def test_a_reader_whose_exception_was_caught_further_up_has_not_finished():
+    reader = Reader(Caller())
+    reader.callers.reader_has_raised = True
+    assert reader.last.is_interrupted(Caller())
+    reader.last.end(Caller())
+    assert reader.positions() == [0]
+
+
+@in_virtual_time
+async def test_a_reader_without_a_task_or_in_the_task_that_stops_is_not_at_work():
+    me = Caller(asyncio.current_task())
+    for reader in (Reader(Caller()), Reader(me)):
+        reader.last.end(me)
+        assert reader.positions() == [1]

@@ -201,3 +201,17 @@ async def test_a_long_transaction_is_searched_only_once(cluster):
             leader.sought.clear()
             assert await consumer.marks(T0, writers) == {at: "aborted" for at in writers if leader.outcome(at)}
             assert [offset for offset, is_committed in leader.sought if not is_committed] == offsets
+
+
+@in_virtual_time
+async def test_a_search_for_later_records_hides_no_earlier_marker(cluster):
+    async with reading(cluster, "3 1 2 +2 2 -2 -1", most=2) as (consumer, _):
+        assert await consumer.marks(T0, {1: 1, 4: 2}) == {1: "aborted", 4: "aborted"}
+        assert await consumer.marks(T0, {2: 2}) == {}
+
+
+@in_virtual_time
+async def test_no_marker_is_sought_for_a_transaction_that_the_leader_knows_to_be_open(cluster):
+    async with reading(cluster, "1 2 . 1") as (consumer, leader):
+        assert await consumer.marks(T0, writers_of(leader)) == dict.fromkeys([0, 1, 3], "open")
+        assert leader.sought == [(0, True)]

@@ -23,7 +23,8 @@ from raftkafka.storage.steps import at_once
 STEPS = ("7", "8", "abort", "7", "plain", "large", "empty", "commit", "9", "8")
 """One batch for each offset. The markers are those of producer 7."""
 MARKER_BYTES = 78
-CHUNKS_BYTES = (MARKER_BYTES, 2 * MARKER_BYTES + 60, 1 << 20)
+CHUNKS_BYTES = (MARKER_BYTES, 215, 216, 1 << 20)
+"""The first marker ends at byte 216."""
 
 
 def batch_at(offset):
@@ -63,7 +64,7 @@ def scanned(end):
 class Log:
     """Closed segments at these offsets. `reads` has the base offset and the size of each read of batches."""
 
-    def __init__(self, disk, *bases):
+    def __init__(self, disk, *bases, index_interval_bytes=4_096):
         self.disk, self.reads, self.list = disk, [], []
         reads = self.reads
 
@@ -77,7 +78,7 @@ class Log:
 
         disk.file_type, disk.read_cold = File, read_cold
         for base, following in zip(bases, [*bases[1:], len(STEPS)], strict=True):
-            segment = Segment.create(disk, "/data", base, index_interval_bytes=4_096)
+            segment = Segment.create(disk, "/data", base, index_interval_bytes=index_interval_bytes)
             segment.file.append(BATCHES[base:following])
             for batch in walk(b"".join(BATCHES[base:following])):
                 segment.note(batch, segment.size)
@@ -110,7 +111,7 @@ async def test_the_result_is_that_of_a_full_scan_in_bounded_reads_of_the_segment
     log = Log(disk, 0, 3, 7)
     for chunk_bytes in CHUNKS_BYTES:
         monkeypatch.setattr(state if way == "loaded" else replay, "CHUNK_BYTES", chunk_bytes)
-        for start, end, bases in ((0, 10, {0, 3, 7}), (0, 2, {0}), (1, 4, {0, 3}), (3, 7, {3}), (8, 9, {7})):
+        for start, end, bases in ((0, 10, {0, 3, 7}), (0, 2, {0}), (1, 5, {0, 3}), (3, 7, {3}), (8, 9, {7})):
             log.reads.clear()
             table = await getattr(log, way)(start, end)
             assert (state.encode(table), table.end) == (state.encode(scanned(end)), end), (chunk_bytes, start, end)
@@ -173,3 +174,18 @@ async def test_long_work_pauses_only_where_its_caller_allows_it(disk):
 
     works = log.at_once(0, 10), log.in_slices(0, 10), log.loaded(5, 5)
     assert [await asyncio.create_task(paused(each)) for each in works] == [{"read"}, {"slice"}, {"slice"}]
+
+
+@pytest.mark.parametrize("way", ["at_once", "in_slices"])
+async def test_a_replay_finds_its_start_by_the_index(disk, way):
+    log = Log(disk, 0, index_interval_bytes=1)
+    await getattr(log, way)(8, 10)
+    assert sum(count for _, count in log.reads) < log.list[0].size / 2
+
+
+async def test_a_load_fails_on_a_marker_that_is_cut_short(disk):
+    """It must not guess the outcome of the transaction."""
+    log = Log(disk, 0, 3)
+    log.list[0].size -= 1
+    with pytest.raises(CorruptionError):
+        await log.loaded(0, 5)

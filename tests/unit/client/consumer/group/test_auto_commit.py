@@ -57,8 +57,9 @@ async def test_a_commit_is_due_one_interval_after_the_last():
         await asyncio.sleep(4.5)
         group.auto.arm()
         assert (group.auto.due, group.calls) == (False, calls - 1)
-        await asyncio.sleep(6)
-        assert (group.auto.due, group.calls) == (True, calls)
+        for seconds in (1, 6):
+            await asyncio.sleep(seconds)
+            assert (group.auto.due, group.calls) == (True, calls)
         group.auto.in_background({})
     assert not group.timeouts_s
 
@@ -111,6 +112,7 @@ async def test_a_commit_before_a_revocation_ends_within_the_session_and_its_call
 @in_virtual_time
 async def test_stopping_ends_the_commit_in_flight_and_the_timer_until_it_is_armed_again():
     group = Group()
+    await group.auto.stop()
     group.auto.in_background(at(1))
     await settled()
     await group.auto.stop()
