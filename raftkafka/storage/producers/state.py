@@ -317,7 +317,10 @@ async def load(
 ) -> ProducerTable:
     """Build the table from the newest valid snapshot in `offsets`, then replay later batch headers up to `upto`.
 
-    The snapshot may be above `upto`. Damage in a segment is not reported here, but when the segment is checked.
+    The snapshot may be above `upto`. A damaged header is not reported here, but when its segment is checked.
+
+    Raises:
+        CorruptionError: a marker is malformed, so the outcome of its transaction is unknown.
     """
     newest = offsets[-1] if offsets else 0
     state = ProducerState(disk, directory, ProducerTable(0), offsets)
