@@ -1,0 +1,192 @@
+"""A log opens only after its replay, and the journal stays until all of it is applied or given up."""
+
+import pytest
+
+from raftkafka.broker.logs import journal_checkpointer
+from raftkafka.model.errors import DiskFullError, FileError, StorageError, SyncFailedError
+from raftkafka.model.features import LOG_STATE
+from raftkafka.storage.directory.state_format import read_state
+from raftkafka.storage.journal.layout import PAGE_BYTES
+from tests.unit.broker.logs.journaled_node import (
+    FULL,
+    JOURNAL,
+    Node,
+    acknowledged,
+    in_both_forms,
+    key_of,
+    segment_of,
+    settle,
+)
+
+KEPT = ["write-journal.0-damaged"]
+
+
+async def crashed(*topics, level=LOG_STATE):
+    """A node that has lost power while the second record of each log was durable only in the journal."""
+    node = Node(level)
+    await node.produce(*await node.begin(*topics))
+    node.lose_power()
+    return node
+
+
+@in_both_forms
+async def test_the_first_log_to_open_replays_all_and_a_new_journal_follows(monkeypatch, level):
+    monkeypatch.setattr(journal_checkpointer, "REPLAYS_AT_ONCE", 2)
+    node = await crashed(*"abc", level=level)
+    node.start()
+    a = await node.open("a")
+    assert (node.journal_files(), node.checkpointer.may_name(key_of("a"))) == ([], False)
+    await node.produce(a)
+    await node.produce(a)
+    assert len(node.live_commits()) == 1
+    assert await node.ends_after_power_loss(*"abc") == [4, 2, 2]
+
+
+async def test_the_state_durably_learns_the_end_of_a_log_before_the_journal_goes():
+    node = await crashed("a")
+    node.start()
+    await node.checkpointer.replay()
+    node.lose_power()
+    assert (node.journal_files(), read_state(node.disk, "/data").logs["a", 0].durable_end) == ([], 2)
+
+
+@pytest.mark.parametrize("step", ["checkpoint", "close"])
+async def test_a_checkpoint_or_a_stop_replays_the_logs_that_were_not_opened(step):
+    node = await crashed("a")
+    node.start()
+    await getattr(node.checkpointer, step)()
+    assert node.journal_files() == []
+    assert await node.ends_after_power_loss("a") == [2]
+
+
+@pytest.mark.parametrize("error", [FULL, FileError("permission denied")], ids=["full disk", "one file"])
+async def test_a_log_that_cannot_be_replayed_stays_closed_alone_and_keeps_the_journal(error, caplog):
+    node = await crashed("a", "b", "c")
+    content = node.disk.read_file(JOURNAL)
+    node.start()
+    node.disk.fail("write_at", (segment_of("b"), segment_of("c")), error)
+    a = await node.open("a")
+    assert f"2 logs stay closed until they can be replayed: {error}" in caplog.text
+    with pytest.raises(type(error), match=f"cannot be replayed: {error}"):
+        await node.open("b")
+    await node.produce(a)
+    assert (acknowledged(a), node.disk.read_file(JOURNAL), node.failures) == ([3], content, [])
+    node.disk.fail()
+    assert (await node.open("b")).log.log_end_offset == 2
+    assert node.journal_files() == ["write-journal"], "a retry concerns only the log that is opened"
+    assert (await node.open("c")).log.log_end_offset == 2
+    assert node.journal_files() == []
+
+
+async def test_a_stop_is_not_clean_while_a_log_is_not_replayed():
+    node = await crashed("a")
+    node.start()
+    node.disk.fail("write_at", ".log", FULL)
+    with pytest.raises(StorageError, match="1 logs stay closed until they can be replayed: no space left"):
+        await node.checkpointer.close()
+    assert await node.ends_after_power_loss("a") == [2]
+
+
+@pytest.mark.parametrize(("step", "suffix"), [("sync", ".log"), ("remove", JOURNAL)])
+async def test_a_device_that_fails_during_the_replay_takes_the_directory_offline_and_is_not_tried_again(step, suffix):
+    node = await crashed("a")
+    node.start()
+    node.disk.fail(step, suffix, error := SyncFailedError("input/output error"))
+    with pytest.raises(SyncFailedError):
+        await node.checkpointer.replay()
+    node.disk.fail()
+    with pytest.raises(StorageError, match="is offline"):
+        await node.checkpointer.replay()
+    assert (node.failures, node.journal_files()) == ([error], ["write-journal"])
+    assert await node.ends_after_power_loss("a") == [2]
+
+
+async def test_a_replayed_journal_that_cannot_be_removed_yet_keeps_no_log_closed_and_is_not_replaced():
+    node = await crashed("a", level=LOG_STATE - 1)
+    content = node.disk.read_file(JOURNAL)
+    node.start()
+    node.disk.fail("remove", JOURNAL, FULL)
+    await node.produce(a := await node.open("a"))
+    assert (acknowledged(a), node.disk.read_file(JOURNAL), node.failures) == ([3], content, [])
+    with pytest.raises(StorageError, match="the disk is full"):
+        await node.checkpointer.close()
+
+
+@in_both_forms
+async def test_while_the_old_journal_stays_it_cannot_undo_a_truncation_or_fill_a_new_log(level):
+    node = await crashed("a", "b", "c", level=level)
+    node.start()
+    node.disk.fail("write_at", segment_of("c"), FULL)
+    a, b = await node.open("a"), await node.open("b")
+    a.log.truncation.truncate_to(1)
+    await node.logs.sync_files(a)
+    await node.logs.delete(b)
+    await node.open("b")
+    await settle()
+    assert await node.ends_after_power_loss("a", "b", "c") == [1, 0, 2]
+
+
+async def test_the_journal_waits_for_a_missing_log_until_that_is_replaced():
+    node = await crashed("a", "b")
+    node.disk.host.lose_directory("/data/b-0")
+    node.start()
+    await node.open("a")
+    with pytest.raises(FileError, match="the directory of a log is missing"):
+        await node.checkpointer.before_open(key_of("b"))
+    assert node.journal_files() == ["write-journal"]
+    assert (await node.open("b")).log.log_end_offset == 0
+    assert node.journal_files() == []
+
+
+async def test_a_new_log_never_gets_the_entries_that_its_predecessor_could_not_take():
+    node = await crashed("a")
+    node.start()
+    node.disk.fail("write_at", ".log", FULL)
+    with pytest.raises(DiskFullError):
+        await node.open("a")
+    node.disk.fail()
+    size_bytes = node.disk.file_size(segment_of("a"))
+    await node.checkpointer.before_create(key_of("a"))
+    assert (node.journal_files(), node.disk.file_size(segment_of("a"))) == ([], size_bytes)
+
+
+async def test_the_entries_of_a_log_that_was_deleted_before_the_crash_are_dropped():
+    node = Node()
+    await node.produce(*(partitions := await node.begin("a", "b")))
+    await node.logs.delete(partitions[1])
+    assert await node.ends_after_power_loss("a") == [2]
+    assert node.journal_files() == []
+
+
+async def test_the_journal_is_kept_if_a_log_is_given_up_with_entries():
+    for topics, has_entries, names in [("b", [False], []), ("ab", [True, False], KEPT)]:
+        node = await crashed("a")
+        node.start()
+        assert [node.checkpointer.give_up(key_of(topic)) for topic in topics] == has_entries
+        await node.checkpointer.replay()
+        assert node.journal_files() == names
+
+
+async def test_the_journal_is_kept_if_it_is_damaged():
+    node = await crashed("a")
+    node.disk.flip(JOURNAL, PAGE_BYTES + 99)
+    node.start()
+    await node.checkpointer.replay()
+    assert (node.journal_files(), node.logs.found.were_synced) == (KEPT, False)
+
+
+async def test_a_replay_that_finds_a_gap_keeps_the_journal_and_has_only_that_log_read_completely():
+    node = Node()
+    partitions = await node.begin("a", "b")
+    for partition in partitions:
+        partition.log.cleanup.close_active(at_least=1)
+    await node.produce(*partitions)
+    await node.logs.checkpoint_recovery_points()
+    await node.produce(*partitions)
+    node.lose_power()
+    node.disk.write_atomic(segment_of("a").replace("0.log", "1.log"), b"")
+    node.start()
+    await node.checkpointer.replay()
+    logs = read_state(node.disk, "/data").logs
+    assert (node.journal_files(), [len(logs[topic, 0].segments) for topic in "ab"]) == (KEPT, [0, 1])
+    assert [(await node.open(topic)).offline is None for topic in "ab"] == [False, True]
