@@ -105,7 +105,9 @@ def read_journal(
     commits, durable_below = live_commits(content, head)
     end = next(each for each in count(max(durable_below, expected.durable_below)) if each not in commits)
     found = Journaled(head=head, next_sequence=max([end, *commits]) + 1)
-    found.is_torn = max(commits, default=0) > end or head.journal_id + end.to_bytes(8) in content
+    # Skip the head, which has the same two fields as the start of its first live commit.
+    is_begun = content.find(head.journal_id + end.to_bytes(8), PAGE_BYTES) >= 0
+    found.is_torn = is_begun or max(commits, default=0) > end
     last_missing = 0
     if len(content) < expected.size_bytes:
         found.damage, last_missing = f"{path} has {len(content)} bytes, and had at least {expected.size_bytes}", end

@@ -3,6 +3,7 @@
 import pytest
 
 from raftkafka.broker.logs import journal_checkpointer
+from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.model.errors import DiskFullError, FileError, StorageError, SyncFailedError
 from raftkafka.model.features import LOG_STATE
 from raftkafka.storage.directory.state_format import read_state
@@ -16,6 +17,7 @@ from tests.unit.broker.logs.journaled_node import (
     key_of,
     segment_of,
     settle,
+    started,
 )
 
 KEPT = ["write-journal.0-damaged"]
@@ -99,6 +101,27 @@ async def test_a_device_that_fails_during_the_replay_takes_the_directory_offline
         await node.checkpointer.replay()
     assert (node.failures, node.journal_files()) == ([error], ["write-journal"])
     assert await node.ends_after_power_loss("a") == [2]
+
+
+async def test_a_failed_replay_returns_only_once_its_other_logs_are_no_longer_written():
+    node = await crashed("a", "b")
+    node.start()
+    node.disk.holding = (".log",)
+    replay = await started(node.checkpointer.replay())
+    await node.disk.end_sync(0, error := SyncFailedError("input/output error"))
+    assert not replay.done()
+    await node.disk.end_syncs()
+    assert replay.exception() is error
+
+
+async def test_after_a_cancelled_replay_each_log_is_replayed_before_it_opens(monkeypatch):
+    monkeypatch.setattr(journal_checkpointer, "REPLAYS_AT_ONCE", 1)
+    node = await crashed("a", "b")
+    node.start()
+    node.disk.holding = (".log",)
+    (await started(node.checkpointer.replay())).cancel()
+    node.disk.holding = ()
+    assert [(await node.open(topic)).log.log_end_offset for topic in "ba"] == [2, 2]
 
 
 async def test_a_replayed_journal_that_cannot_be_removed_yet_keeps_no_log_closed_and_is_not_replaced():
@@ -190,3 +213,30 @@ async def test_a_replay_that_finds_a_gap_keeps_the_journal_and_has_only_that_log
     logs = read_state(node.disk, "/data").logs
     assert (node.journal_files(), [len(logs[topic, 0].segments) for topic in "ab"]) == (KEPT, [0, 1])
     assert [(await node.open(topic)).offline is None for topic in "ab"] == [False, True]
+
+
+async def test_a_damaged_journal_is_not_overwritten_while_it_cannot_be_set_aside():
+    node = await crashed("a")
+    node.disk.write_atomic(JOURNAL, b"damaged")
+    node.start()
+    node.disk.fail("rename", "-damaged", FULL)
+    await node.produce(await node.open("a"))
+    assert node.disk.read_file(JOURNAL) == b"damaged"
+
+
+async def test_a_log_that_is_deleted_before_its_replay_no_longer_keeps_the_journal():
+    node = await crashed("a")
+    node.start()
+    node.disk.fail("write_at", ".log", FULL)
+    await node.logs.delete_strays(MetadataStore().image)
+    await node.checkpointer.replay()
+    assert (node.journal_files(), node.disk.exists("/data/a-0")) == ([], False)
+
+
+async def test_a_log_is_replayed_where_its_topic_id_is_found():
+    node = await crashed("a")
+    size_bytes = node.disk.file_size(segment_of("a"))
+    node.disk.rename("/data/a-0", "/data/b-0")
+    node.start()
+    await node.checkpointer.replay()
+    assert (node.journal_files(), node.disk.file_size(segment_of("b"))) == ([], 2 * size_bytes)

@@ -8,11 +8,11 @@ from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs import journal_checkpointer
 from raftkafka.broker.logs.journal_checkpointer import RETRY_S
-from raftkafka.broker.logs.late_sync import AFTER_JOURNAL_S
+from raftkafka.broker.logs.late_sync import AFTER_JOURNAL_S, AFTER_SEGMENTS_S
 from raftkafka.model.errors import FileError, StorageError, SyncFailedError
 from raftkafka.model.features import LOG_STATE, WRITE_JOURNAL
 from raftkafka.storage.directory.state_format import STATE_FILES, read_state
-from raftkafka.storage.journal.layout import EXPECTED_FILE
+from raftkafka.storage.journal.layout import EXPECTED_FILE, decode_expected
 from tests.unit.broker.logs.journaled_node import (
     FULL,
     JOURNAL,
@@ -98,6 +98,14 @@ async def test_no_commit_is_released_after_the_sync_of_a_segment_has_failed():
     assert await node.ends_after_power_loss("a") == [2]
 
 
+async def test_an_offline_directory_gets_no_checkpoint():
+    node = Node()
+    await node.begin("a")
+    node.directory.fail(BROKEN)
+    with pytest.raises(StorageError, match="is offline"):
+        await node.checkpointer.checkpoint()
+
+
 async def test_a_log_whose_side_file_fails_still_has_its_segment_synced_before_the_release():
     node, a = await with_entries("a", level=LOG_STATE - 1)
     a.appender.begin_epoch(1)
@@ -114,10 +122,14 @@ async def test_a_full_disk_does_not_keep_a_checkpoint_from_making_room(level):
     assert (node.live_commits(), node.failures) == ([], [])
 
 
-async def test_without_a_state_a_checkpoint_notes_the_size_of_the_journal():
-    node, _ = await with_entries("a", level=LOG_STATE - 1)
-    await node.checkpointer.checkpoint()
-    assert node.disk.read_file(f"/data/{EXPECTED_FILE}") == b"0\n%d\n" % node.disk.file_size(JOURNAL)
+async def test_without_a_state_a_checkpoint_notes_the_size_that_its_sync_has_covered():
+    node, a = await with_entries("a", level=LOG_STATE - 1)
+    size_bytes = node.disk.file_size(JOURNAL)
+    node.disk.holding = (JOURNAL,)
+    await started(node.checkpointer.checkpoint())
+    await node.produce(a)
+    await node.disk.end_sync()
+    assert decode_expected(node.disk.read_file(f"/data/{EXPECTED_FILE}")) == size_bytes < node.disk.file_size(JOURNAL)
 
 
 async def test_a_checkpoint_syncs_a_few_logs_at_a_time_unless_it_must_hurry(monkeypatch):
@@ -163,6 +175,9 @@ async def test_the_journal_is_not_changed_while_it_is_at_rest():
     async with node.checkpointer.at_rest():
         checkpoint = await started(node.checkpointer.checkpoint())
         assert node.live_commits() == [1]
+        # Without a journal of an earlier process, these need not wait.
+        await node.checkpointer.before_open(key_of("a"))
+        await node.checkpointer.replay()
     await checkpoint
     assert node.live_commits() == []
 
@@ -314,6 +329,10 @@ async def test_after_a_kill_nothing_more_is_written():
     node.checkpointer.stop()
     await node.disk.end_syncs()
     noted = node.directory.directory.state.directory.journal
+    node.writer.on_filling()
+    await settle(2 * AFTER_SEGMENTS_S)
+    assert asyncio.all_tasks() == {asyncio.current_task()}
+    await node.checkpointer.checkpoint()
     await settle(RETRY_S)
     assert (node.live_commits(), node.directory.directory.state.directory.journal) == ([1, 2], noted)
-    assert ([each.closed for each in node.journal.handles], asyncio.all_tasks()) == ([], {asyncio.current_task()})
+    assert node.journal.handles == []

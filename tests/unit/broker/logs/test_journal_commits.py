@@ -205,6 +205,7 @@ async def test_if_the_head_finds_no_space_the_commits_stay_live_and_the_director
         await node.checkpointer.checkpoint()
     await settle()
     assert (node.journal.is_live(1), node.failures) == (True, [])
+    assert node.disk.synced_paths() == [JOURNAL, segment_of("a")]
     node.disk.fail()
     await node.produce(a)
     assert node.live_commits() == [1, 2]
@@ -213,16 +214,18 @@ async def test_if_the_head_finds_no_space_the_commits_stay_live_and_the_director
 # When a checkpoint begins
 
 
-async def test_a_checkpoint_begins_once_half_of_the_journal_is_in_use():
-    node = Node(journal_bytes=16 * PAGE_BYTES)
-    [a] = await node.begin("a")
-    await node.produce(a, value=bytes(1_000))
-    commit_bytes = node.journal.used_bytes
-    for _ in range(15):
-        await node.produce(a, value=bytes(1_000 + 2_048 - commit_bytes))
-    assert len(node.live_commits()) == 16
-    await node.produce(a, value=bytes(1_000 + 2_048 - 2 * commit_bytes + 1_146))
-    assert node.live_commits() == []
+async def test_a_checkpoint_begins_once_half_of_the_journal_is_in_use(failed_tasks):
+    for used_bytes, is_released in [(8 * PAGE_BYTES - 1, False), (8 * PAGE_BYTES, True)]:
+        node = Node(journal_bytes=16 * PAGE_BYTES)
+        [a] = await node.begin("a")
+        await node.produce(a, value=bytes(100))
+        overhead_bytes = node.journal.used_bytes - 100
+        for _ in range(7):
+            await node.produce(a, value=bytes(PAGE_BYTES - 2 * overhead_bytes))
+        rest_bytes = used_bytes - node.journal.used_bytes
+        await node.produce(a, value=bytes(rest_bytes // 2 - overhead_bytes))
+        await node.produce(a, value=bytes(rest_bytes - rest_bytes // 2 - overhead_bytes))
+        assert (len(node.live_commits()), failed_tasks) == (0 if is_released else 10, [])
 
 
 @pytest.mark.parametrize(("topics", "portions"), [("a", 2), ("abc", 3)])
@@ -253,6 +256,7 @@ async def test_after_a_failed_sync_nothing_is_acknowledged_or_synced_and_every_w
     await node.disk.end_sync(1, BROKEN)
     assert (node.failures, waiting.done(), release.exception()) == ([BROKEN], True, BROKEN)
     node.writer.request(b)
+    await node.disk.end_sync(1, REMOVED)
     await node.disk.end_syncs()
     assert ([each.log.flushed_offset for each in (a, b)], node.disk.synced_paths()) == ([1, 1], [JOURNAL] * 4)
     await node.writer.next_sync([b])
@@ -270,6 +274,20 @@ async def test_a_failed_write_takes_the_directory_offline(failed_tasks, error, r
     await node.produce(a)
     assert ([type(each) for each in node.failures], failed_tasks) == ([StorageError], reported)
     assert (acknowledged(a), node.disk.synced_paths()) == ([1], [])
+
+
+async def test_a_request_from_just_before_a_failure_gets_no_commit():
+    node = Node()
+    a, b = await node.begin("a", "b")
+
+    def fail_after_a_request(step, path):
+        if (step, path) == ("sync", JOURNAL):
+            asyncio.get_running_loop().call_soon(node.append, b)
+            raise BROKEN
+
+    node.disk.on_step = fail_after_a_request
+    await node.produce(a)
+    assert (node.failures, b.log.log_end_offset, node.disk.synced_paths()) == ([BROKEN], 2, [JOURNAL])
 
 
 async def test_a_sync_that_the_closing_loop_cancels_acknowledges_nothing_and_is_no_failure_of_the_disk():
@@ -293,10 +311,14 @@ async def test_if_another_program_removes_the_journal_the_logs_are_synced_and_a_
     node.disk.holding = ()
     node.disk.remove(JOURNAL)
     waiting = await started(node.writer.next_sync([a]))
-    await node.disk.end_sync(0, REMOVED)
-    assert (waiting.done(), acknowledged(a, b, c), node.journal_files()) == (True, [3, 2, 2], ["write-journal"])
+    async with node.checkpointer.at_rest():
+        await node.disk.end_sync(0, REMOVED)
+        assert (waiting.done(), acknowledged(a, b, c)) == (True, [3, 2, 2])
+    await settle()
+    content = node.disk.read_file(JOURNAL)
     await node.disk.end_sync(0, REMOVED)  # it concerns the old file
     await node.disk.end_syncs()
+    assert node.disk.read_file(JOURNAL) == content
     node.disk.synced.clear()
     await node.produce(a)
     assert (acknowledged(a), node.disk.synced_paths(), node.failures) == ([4], [JOURNAL], [])
@@ -315,3 +337,16 @@ async def test_a_new_journal_inherits_neither_a_head_nor_a_size_from_a_removed_o
     await settle(2 * AFTER_JOURNAL_S)
     assert (checkpoint.done(), node.failures) == (True, [])
     assert await node.ends_after_power_loss("a") == acknowledged(a) == [7]
+
+
+async def test_a_checkpoint_ends_a_journal_that_is_removed_while_it_syncs_the_segments():
+    node = Node()
+    [a] = await node.begin("a")
+    await node.produce(a)
+    node.disk.holding = (".log", JOURNAL)
+    checkpoint = await started(node.checkpointer.checkpoint())
+    await node.produce(a)
+    await node.disk.end_sync(1, REMOVED)
+    await node.disk.end_syncs()
+    await checkpoint
+    assert await node.ends_after_power_loss("a") == acknowledged(a) == [3]

@@ -132,7 +132,7 @@ def test_a_missing_commit_is_damage_below_what_is_known_to_be_durable_and_otherw
         ([two, three], 1, 1, 0, "23", True, False),
         ([one, three], 3, 1, 0, "3", False, False),
         ([one, three], 1, 3, 0, "3", False, False),
-        # TODO([], 4, 1, 2, "", False, False),
+        ([], 4, 1, 2, "", False, False),
     ]:
         commits, by_head, by_state, durable_below, *expected = row
         disk = disk_with(journal_of(*commits, first_live=by_head))

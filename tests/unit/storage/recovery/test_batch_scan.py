@@ -89,6 +89,11 @@ async def test_an_epoch_must_not_fall_from_one_segment_to_the_next():
     assert damaged_at(await files.open(durable_end=2)) == 1
 
 
+async def test_an_epoch_that_only_contradicts_the_state_does_not_hide_the_end_of_the_log():
+    files = LogFiles({0: batch(0, epoch=1), 1: batches(1, 3, epoch=1)})
+    assert outcome(await files.open(durable_end=3, recovery_point=2, epochs=((1, 0), (2, 1)))) == (3, 1)
+
+
 async def test_the_batches_decide_the_epochs_if_no_state_knows_them():
     content = batch(0, epoch=2) + batch(1, epoch=3)
     log = await LogFiles({0: content}).open(recovery_point=2, durable_end=2)
@@ -98,7 +103,7 @@ async def test_the_batches_decide_the_epochs_if_no_state_knows_them():
 
 
 async def test_the_size_of_the_reads_does_not_change_the_result(monkeypatch):
-    large = batch(3, value=b"v" * 300)
+    large = batch(3, value=b"v" * 150)
     content = batches(0, 3) + large + batches(4, 7)
     for chunk_bytes in (HEADER_BYTES, BATCH_BYTES, BATCH_BYTES + HEADER_BYTES - 1, BATCH_BYTES + HEADER_BYTES, 250):
         for step_batches, tail in [(1, b""), (2, b"?"), (500, batch(7)[:-1])]:
@@ -108,7 +113,7 @@ async def test_the_size_of_the_reads_does_not_change_the_result(monkeypatch):
             sizes = files.cold_reads()
             log = await files.open(durable_end=7)
             assert (outcome(log), files.read(file_name(0))) == ((7, None), content), (chunk_bytes, step_batches)
-            assert max(sizes) == len(large), "only a larger batch justifies a read of more than a chunk"
+            assert max(sizes) == max(chunk_bytes, len(large)), "only a larger batch needs more than a chunk"
 
 
 async def test_only_a_small_cached_tail_of_a_clean_log_is_read_on_the_event_loop(monkeypatch):

@@ -84,6 +84,10 @@ async def test_the_first_damage_is_the_one_that_is_reported():
     assert f"{FIRST} is damaged: the batch at offset 1 " in str(log.corruption)
 
 
+async def test_a_log_whose_segments_overlap_does_not_end_below_its_damage():
+    assert outcome(await LogFiles({0: batches(0, 5), 2: batch(2)}).open(durable_end=9)) == (5, 5)
+
+
 async def test_a_missing_directory_is_created_only_if_it_had_no_durable_record():
     for durable_end in (None, 0, 1):
         files = LogFiles({})
@@ -117,6 +121,7 @@ async def test_a_cut_is_durable_and_keeps_only_whole_batches_aside():
     files = LogFiles({0: batch(0) + tail, 3: batch(3), 4: flipped(batch(4)), 5: b""})
     log = await files.open(durable_end=1, recovery_point=1)
     assert (outcome(log), log.segment_count, log.size_bytes) == ((1, None), 1, BATCH_BYTES)
+    assert log.is_saved
     files.disk.crash()
     assert files.ending_in("") == {
         FIRST: batch(0),

@@ -113,6 +113,8 @@ async def test_a_recovery_keeps_only_the_active_segment_open():
     files = three_segments()
     saved = await files.stop_cleanly()
     for clean in (True, False):
+        if not clean:
+            files.put(FIRST, b"damaged")
         before = files.disk.process.open_files
         await files.open(saved, clean=clean)
         assert files.disk.process.open_files == before + 1
@@ -223,18 +225,19 @@ async def test_a_transaction_that_began_in_a_trusted_segment_is_aborted_in_a_der
 async def test_an_interrupted_swap_is_completed_and_its_segment_is_no_old_copy():
     files = three_segments(cleanup_policy="compact")
     saved = await files.stop_cleanly()
-    files.put(f"{FIRST}.swap", batch(2))
-    log = await files.open(saved)
-    assert (outcome(log), files.read(FIRST), files.ending_in(".swap")) == ((9, None), batch(2), {})
+    for content, segments in [(batch(2), [0, 3, 6]), (batch(2) + batch(5), [0, 6])]:
+        files.put(f"{FIRST}.swap", content)
+        log = await files.open(saved)
+        assert (outcome(log), files.read(FIRST), files.offsets()) == ((9, None), content, segments)
 
 
 async def test_without_a_state_a_damaged_swap_makes_a_start_look_for_missing_segments():
-    for name, damage in [(f"{FIRST}.swap", 3), (f"{FIRST}.cleaned", None)]:
+    for has_state, suffix, damage in [(False, ".swap", 3), (False, ".cleaned", None), (True, ".swap", None)]:
         files = three_segments()
-        saved = await files.stop_cleanly(has_state=False)
-        files.put(name, flipped(batch(5)))
+        saved = await files.stop_cleanly(has_state=has_state)
+        files.put(FIRST + suffix, flipped(batch(5)))
         files.put(file_name(3), b"?" * 3 * BATCH_BYTES)
-        assert damaged_at(await files.open(saved)) == damage
+        assert (damaged_at(await files.open(saved)), files.ending_in(suffix)) == (damage, {})
 
 
 # The active segment
