@@ -190,8 +190,8 @@ async def test_a_log_leaves_only_after_its_commits_have_ended_and_its_entries_ar
     node.disk.files_max = 138  # enough for one log
     a, b = await node.begin("a", "b")
     node.disk.holding = (JOURNAL, ".log")
-    node.append(a)
-    removal = await started(node.checkpointer.before_removal(a))
+    removal = asyncio.ensure_future(node.checkpointer.before_removal(a))
+    await node.produce(a)  # its request still waits for a commit when the removal begins
     await node.disk.end_sync()
     assert not removal.done()
     await node.disk.end_syncs()
@@ -288,6 +288,7 @@ async def test_a_clean_stop_waits_for_the_commits_syncs_the_segments_and_durably
 async def test_a_clean_stop_ends_a_journal_whose_file_is_gone_or_whose_creation_has_not_finished():
     node, _ = await with_entries("a")
     node.disk.remove(JOURNAL)
+    node.disk.sync_dir("/data")
     await node.checkpointer.close()
     assert await node.ends_after_power_loss("a") == [2]
     node.disk.write_atomic(JOURNAL, b"")
