@@ -19,6 +19,7 @@ NO_DECISION = re.compile(
 _BOUNDS = {ast.Lt: ("<", "<="), ast.LtE: ("<=", "<"), ast.Gt: (">", ">="), ast.GtE: (">=", ">")}
 _OPPOSITES = {"min": "max", "max": "min", "any": "all", "all": "any"}
 _EXITS = (ast.Return, ast.Raise, ast.Continue, ast.Break)
+_TESTS = (ast.If, ast.While, ast.UnaryOp, ast.comprehension, ast.match_case)
 _SKIPPED_FIELDS = ("annotation", "returns", "decorator_list", "bases")
 
 Edit = tuple[ast.AST, str, Span, str, tuple[Probe, ...]]
@@ -90,7 +91,8 @@ class _Edits:
             case ast.BoolOp():
                 for each in node.values:
                     if not isinstance(each, ast.Constant | ast.Tuple | ast.List | ast.Dict | ast.JoinedStr):
-                        yield self._forced(each, isinstance(node.op, ast.And))
+                        is_result = each is node.values[-1] and not isinstance(parent, _TESTS)
+                        yield self._forced(each, isinstance(node.op, ast.And), is_result=is_result)
             case ast.If() | ast.IfExp() if not isinstance(node.test, ast.BoolOp):
                 yield self._forced(node.test, False)
                 if isinstance(node, ast.IfExp) or not isinstance(node.body[-1], _EXITS):
@@ -103,10 +105,10 @@ class _Edits:
                 yield self._forced(node, True)
                 yield self._forced(node, False)
 
-    def _forced(self, node: ast.AST, truth: bool) -> Edit:
-        """The condition still runs, because it may assign or wait."""
+    def _forced(self, node: ast.AST, truth: bool, *, is_result: bool = False) -> Edit:
+        """The condition still runs, because it may assign or wait. Of a result, more than its truth counts."""
         span = self._source.span(node)
-        probe = Probe(span, "__truth__((", f"), {truth}, #)")
+        probe = Probe(span, "__truth__((", f"), {truth}, {is_result}, #)")
         return node, f"{_shown(node)} -> {truth}", span, f"(({self._source.text_of(node)}), {truth})[1]", (probe,)
 
     def _bounds(self, node: ast.AST) -> Iterator[Edit]:

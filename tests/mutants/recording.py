@@ -23,8 +23,8 @@ _reached: set[str] = set()
 _left_sides: dict[str, object] = {}
 
 
-def _truth(value, forced, mutant):
-    if bool(value) is not forced:
+def _truth(value, forced, is_result, mutant):
+    if (value if is_result else bool(value)) is not forced:
         _reached.add(mutant)
     return value
 
