@@ -91,6 +91,8 @@ class DamagedCopies:
                 has_source = state.leader in copy.in_sync and (len(state.isr) > 1 or fetched_bytes > 0)
             if has_source:
                 chosen = key
-        if chosen is None or (opened.space.refusal is None and opened.space.room().room_bytes >= needed_bytes):
+        if chosen is None or opened.failed is not None:  # an offline directory rebuilds nothing
+            return None
+        if opened.space.refusal is None and opened.space.room().room_bytes >= needed_bytes:
             return None
         return self._copies.pop(chosen, None)

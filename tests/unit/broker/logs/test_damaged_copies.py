@@ -115,6 +115,7 @@ async def test_a_copy_that_cannot_be_listed_counts_as_empty():
 async def test_a_copy_is_left_to_the_operator_once_it_is_not_being_replaced(event):
     node = started_node()
     await set_aside(node)
+    await settle(LOOK_S / 2)
     if event == "in sync":
         partition = await rebuild(node, state(1, 2, 3))
         await settle(1.5 * LOOK_S)
@@ -125,7 +126,6 @@ async def test_a_copy_is_left_to_the_operator_once_it_is_not_being_replaced(even
         node.directory.copies.stop()
     else:
         node.directory.fail(StorageError("input/output error"))
-        await settle(1.5 * LOOK_S)
     assert await kept_with_room(node, 0) == ["a"]
 
 
