@@ -86,6 +86,15 @@ def test_a_later_commit_leaves_the_partition_undecided_but_a_deletion_does_not(o
     assert (visible(offsets), offsets.is_changing(*T1)) == ({T0: 9, U0: 5}, True)
 
 
+def test_a_deletion_takes_an_offset_out_of_all_open_transactions(offsets):
+    for producer_id in (7, 8):
+        offsets.hold(producer_id, [record(T0)])
+    offsets.apply(record(T0, None))
+    for producer_id in (7, 8):
+        offsets.end_transaction(producer_id, commits=True)
+    assert not offsets
+
+
 def test_a_transaction_does_not_bring_back_an_offset_of_a_deleted_topic(offsets):
     offsets.hold(7, [record(T0)])
     offsets.topic_deleted("t")

@@ -84,6 +84,11 @@ def test_a_rebalance_that_all_members_have_left_keeps_its_protocol_type_but_take
     assert group.code(group.join(protocols=protocols("other"))) is E.MEMBER_ID_REQUIRED
 
 
+def test_a_newcomer_needs_the_protocol_type_of_the_members(group):
+    group.stable(None)
+    assert group.code(group.join(protocol_type="connect")) is E.INCONSISTENT_GROUP_PROTOCOL
+
+
 def test_a_newcomer_needs_a_protocol_that_every_current_member_supports(group):
     first, second = group.stable(None, None, protocols=protocols("a", "a", "b"))
     group.join(second, protocols=protocols("b", "c"))
@@ -146,6 +151,17 @@ def test_a_group_that_has_become_empty_stores_only_its_type_its_generation_and_t
     empty = StoredGroup(protocol_type="consumer", generation=2, current_state_timestamp_ms=group.now.wall_ms)
     assert (group.logged, group.group.state, subscribed(group.group)) == (empty, S.EMPTY, None)
     assert (group.group.take_rebalances(), group.group.take_rebalances()) == (1, 0)
+
+
+def test_the_history_says_why_a_member_has_joined_again():
+    for sender, topic, why in (
+        (0, "t", "as its leader"),
+        (0, "u", "with other metadata"),
+        (1, "u", "with other metadata"),
+    ):
+        group = Watched()
+        group.join(group.stable(None, None)[sender], protocols=protocols(topics=(topic,)))
+        assert why in group.group.history[-1].reason
 
 
 def test_the_result_of_a_write_for_an_earlier_generation_assigns_nothing(group):
@@ -272,6 +288,14 @@ def test_a_restart_that_is_overtaken_by_a_rebalance_waits_for_the_next_generatio
     assert group.code(back) is None
     group.join(leader)
     assert (group.answers[back].generation_id, newcomer in group.ids_of_members) == (2, True)
+
+
+def test_a_restart_that_is_stored_after_the_member_has_left_is_answered_once(group):
+    group.stable(None, "i")
+    back = group.join(instance="i")
+    group.leave("", "i")
+    group.settle()
+    assert group.code(back) is E.UNKNOWN_MEMBER_ID
 
 
 def test_an_instance_id_is_free_once_its_member_has_left(group):

@@ -19,8 +19,9 @@ def group() -> Watched:
 
 
 def happens_after(group: Watched, seconds: float, condition) -> bool:
-    """Whether the condition becomes true at exactly this time."""
+    """Whether the condition becomes true at exactly this time, and not in a scan just before."""
     group.advance(seconds - 0.25)
+    group.take(group.group.expire(group.now))
     before = condition()
     group.advance(0.25)
     return condition() and not before
@@ -128,6 +129,16 @@ def test_a_rebalance_waits_for_the_longest_timeout_of_its_members_and_no_newcome
     group.enter(rebalance_timeout_ms=7_000)
     assert is_answered_after(group, 60, waiting)
     assert (follower in group.ids_of_members, len(group.answers[waiting].members)) == (False, 2)
+
+
+def test_neither_a_departure_nor_a_restart_extends_a_rebalance(group):
+    leader, leaving, _, _ = group.stable(None, None, None, "i", **LONG)
+    waiting = group.join(leader)
+    group.advance(10)
+    group.leave(leaving)
+    group.leave(group.answers[group.join()].member_id)
+    group.join(instance="i")
+    assert is_answered_after(group, 50, waiting)
 
 
 def test_only_a_new_member_waits_at_most_five_minutes(group):

@@ -7,9 +7,11 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.group.consumer import heartbeats
+from raftkafka.group.consumer.partitions import from_rows
 from raftkafka.group.consumer.reconciliation import Sign
 from raftkafka.group.consumer.values import Kind, MemberState, Profile
 from raftkafka.group.effects import Client
+from raftkafka.model.api.consumer_groups import TopicPartitions
 from raftkafka.model.errors import ErrorCode
 from tests.unit.group.consumer.groups import (
     CLIENT,
@@ -27,7 +29,9 @@ from tests.unit.group.consumer.groups import (
     held,
     member,
     overdue,
+    partitions,
     shown,
+    topic_id,
 )
 
 E = ErrorCode
@@ -99,6 +103,14 @@ def test_a_heartbeat_only_renews_the_session_if_no_field_has_news():
     assert not heartbeats.says_nothing_new(beat_of().request, classic_member())
     for epoch in (0, -2):
         assert not heartbeats.says_nothing_new(beat_of(epoch=epoch).request, member("m", held(epoch=epoch)))
+
+
+def test_an_owned_list_may_repeat_a_topic_or_name_one_without_partitions():
+    rows = [
+        TopicPartitions(topic_id=topic_id(name), partitions=each)
+        for name, each in (("a", (1,)), ("b", ()), ("a", (0, 1)))
+    ]
+    assert from_rows(rows) == partitions("a0 a1")
 
 
 def test_a_list_acknowledges_an_assignment_unless_the_heartbeat_is_full():
