@@ -139,6 +139,13 @@ def test_an_offset_of_an_empty_classic_group_expires_with_the_group_even_if_its_
     assert group.expiry(retention_ms=10, now=Now(loop_s=0.0, wall_ms=60)) == ([("t", 0), ("u", 0)], True)
 
 
+def test_without_a_protocol_type_only_the_time_of_the_commit_counts():
+    group = with_offsets()
+    group.membership.state_since_ms = 50
+    expired = [group.expired(retention_ms=10, now=Now(loop_s=0.0, wall_ms=now_ms)) for now_ms in (109, 110)]
+    assert expired == [[], [("t", 0), ("u", 0)]]
+
+
 def test_each_offset_of_a_large_group_expires_once():
     group = with_offsets()
     group.offsets.apply(*[record("t", index) for index in range(1_001)])

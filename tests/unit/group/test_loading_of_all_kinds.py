@@ -24,6 +24,7 @@ def gone(each):
 EPOCH = record(Kind.EPOCH, value=Epoch(epoch=3, topics_hash=7))
 MEMBER = record(Kind.PROFILE, "m", Profile(instance_id="i", regex="c", rebalance_timeout_ms=2_000))
 CLASSIC = GroupRecord(group_id="g", value=StoredGroup(protocol_type="consumer", generation=8))
+OFFSET = OffsetRecord(group_id="g", topic="t", partition=0, value=CommittedOffset(offset=1, commit_timestamp_ms=2))
 SHARE = share.ShareRecord(kind=share.Kind.EPOCH, group_id="g", value=4)
 WORKER = share.ShareRecord(kind=share.Kind.MEMBER, group_id="g", subject="m", value=share.Profile())
 
@@ -48,6 +49,12 @@ def test_a_tombstone_removes_only_its_own_key():
         assert (group.state, group.generation > 1, leftovers) == (GroupState.EMPTY, True, [])
         assert load(epoch, member, gone(epoch)) == (None, [gone(member)])
         assert load(epoch, gone(epoch)) == (None, [])
+
+
+def test_keys_without_a_group_epoch_neither_keep_a_group_nor_change_its_kind():
+    for member in (MEMBER, WORKER):
+        assert load(OFFSET, member, gone(OFFSET)) == (None, [gone(member)])
+        assert fed(OFFSET, member).groups(NOW).get("g").listed().group_type == "classic"
 
 
 def test_a_kind_without_a_session_timeout_is_skipped():
@@ -108,9 +115,6 @@ def test_the_rebalance_timeout_runs_for_a_present_member_that_owes_a_release():
 def test_offsets_of_a_transaction_count_only_after_its_commit_marker():
     for commits in (True, False):
         loaded = fed()
-        offset = OffsetRecord(
-            group_id="g", topic="t", partition=0, value=CommittedOffset(offset=1, commit_timestamp_ms=2)
-        )
-        loaded.feed(*encode(offset), producer_id=7)
+        loaded.feed(*encode(OFFSET), producer_id=7)
         loaded.end_transaction(7, commits=commits)
         assert (len(loaded.groups(NOW)), loaded.offsets) == (commits, commits)

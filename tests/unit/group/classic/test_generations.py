@@ -8,6 +8,7 @@ import pytest
 
 from raftkafka.group.classic import restoring
 from raftkafka.group.effects import Client, GroupLimits, GroupState
+from raftkafka.group.history import EVENT_MAX_CHARS
 from raftkafka.group.records import StoredGroup
 from raftkafka.model.errors import ErrorCode
 from tests.unit.group.classic.watched import Watched
@@ -143,6 +144,16 @@ def test_the_leader_stays_while_it_joins_and_is_followed_by_the_oldest_member(gr
     assert group.group.leader == static
 
 
+def test_the_first_member_leads_also_after_its_restart_and_the_departure_of_another(group):
+    group.join(instance="i")
+    group.enter()
+    leaving, _ = group.enter()
+    back = group.join(instance="i")
+    group.leave(leaving)
+    group.advance(6)
+    assert group.answers[back].leader == group.answers[back].member_id
+
+
 def test_a_group_that_has_become_empty_stores_only_its_type_its_generation_and_the_time(group):
     (member,) = group.stable(None)
     group.advance(2)
@@ -162,6 +173,12 @@ def test_the_history_says_why_a_member_has_joined_again():
         group = Watched()
         group.join(group.stable(None, None)[sender], protocols=protocols(topics=(topic,)))
         assert why in group.group.history[-1].reason
+
+
+def test_a_reason_is_shortened_only_if_it_is_too_long(group):
+    for extra, end in ((0, "xxx"), (1, "...")):
+        group.group.note("x" * (EVENT_MAX_CHARS + extra), group.now)
+        assert group.group.history[-1].reason == "x" * (EVENT_MAX_CHARS - 3) + end
 
 
 def test_the_result_of_a_write_for_an_earlier_generation_assigns_nothing(group):
@@ -296,6 +313,14 @@ def test_a_restart_that_is_stored_after_the_member_has_left_is_answered_once(gro
     group.leave("", "i")
     group.settle()
     assert group.code(back) is E.UNKNOWN_MEMBER_ID
+
+
+def test_a_restart_that_is_stored_after_the_coordinator_has_resigned_is_answered_once(group):
+    group.stable("i")
+    back = group.join(instance="i")
+    group.take(group.group.abandon(E.NOT_COORDINATOR))
+    group.settle()
+    assert group.code(back) is E.NOT_COORDINATOR
 
 
 def test_an_instance_id_is_free_once_its_member_has_left(group):

@@ -54,9 +54,11 @@ def test_only_an_accepted_request_of_the_member_itself_renews_its_session():
         assert is_removed_after(group, 10 if renews else 6, follower), name
 
 
-def test_a_session_begins_with_the_response_to_the_join(group):
-    (member,) = group.joined(None)
-    assert is_removed_after(group, 10, member)
+def test_a_session_begins_with_the_response_to_the_join_and_the_sync_of_the_leader_does_not_renew_it(group):
+    leader, follower = group.joined(None, None)
+    group.advance(4)
+    group.assigned([leader])
+    assert is_removed_after(group, 6, follower)
 
 
 def test_a_member_does_not_expire_while_it_waits_for_its_assignment(group):
@@ -78,6 +80,7 @@ def test_a_member_whose_waiting_request_is_refused_can_expire_again():
     assert is_removed_after(syncing, 10, member)
     joining = Watched()
     joining.stable("i")
+    joining.advance(3)
     joining.join(instance="i")
     joining.advance(4)
     joining.settle(E.NOT_COORDINATOR)
@@ -107,10 +110,12 @@ def test_the_limits_of_the_session_timeout_are_allowed(group):
         assert group.code(group.join(session_timeout_ms=session_ms)) is E.MEMBER_ID_REQUIRED
 
 
-def test_an_unused_member_id_keeps_the_group_for_one_session(group):
+def test_each_unused_member_id_lasts_and_keeps_the_group_for_one_session(group):
     member_id = group.answers[group.join()].member_id
-    assert happens_after(group, 10, lambda: group.group.is_idle)
+    group.join(session_timeout_ms=30_000)
+    group.advance(10)
     assert group.code(group.join(member_id)) is E.UNKNOWN_MEMBER_ID
+    assert happens_after(group, 20, lambda: group.group.is_idle)
 
 
 def test_each_initial_delay_with_a_newcomer_is_followed_by_another_up_to_the_rebalance_timeout():
@@ -145,7 +150,7 @@ def test_only_a_new_member_waits_at_most_five_minutes(group):
     slow = {"rebalance_timeout_ms": 900_000, **LONG}
     leader, _ = group.stable(None, None, **slow)
     known = group.join(leader, **slow)
-    _, new = group.enter()
+    new = group.join(instance="i")
     assert is_answered_after(group, 300, new)
     assert (group.code(new), group.answers[new].member_id) == (E.UNKNOWN_MEMBER_ID, "")
     assert is_answered_after(group, 600, known)

@@ -53,6 +53,7 @@ def beat(group, member_id="m", generation=3, now=NOW, **fields) -> ErrorCode:
 def test_a_classic_member_joins_only_if_it_fits_the_group():
     rows = [
         ({}, E.NONE),
+        ({"member_id": "handed out"}, E.NONE),
         ({"protocols": protocols("other", "range")}, E.NONE),
         ({"protocols": protocols("sticky")}, E.INCONSISTENT_GROUP_PROTOCOL),
         ({"protocol_type": "connect"}, E.INCONSISTENT_GROUP_PROTOCOL),

@@ -80,6 +80,12 @@ def test_a_heartbeat_without_news_writes_nothing():
     assert (group.take_records(), group.matches["c"].version) == ([], 2)
 
 
+def test_a_new_rack_writes_only_the_profile():
+    group = group_of(one := member())
+    group.update(one, replace(one.profile, rack_id="r"), None, assignors=SETTINGS.assignors, now=NOW)
+    assert [(each.kind, each.value.rack_id) for each in group.take_records()] == [(Kind.PROFILE, "r")]
+
+
 def test_most_members_choose_the_assignor_and_the_configured_order_decides_a_tie():
     rows = [
         ([None], "uniform"),

@@ -324,6 +324,12 @@ def test_a_successor_is_stored_after_the_tombstones_of_its_predecessor():
     assert records[:6] == [("old", each, True) for each in kinds[::-1]] + [("new", each, False) for each in kinds]
 
 
+def test_a_static_member_that_returns_under_its_own_id_gets_no_tombstone():
+    group = group_of(member("m", held("a0", epoch=-2), "a0", instance_id="i"))
+    admitted(group, instance_id="i", **JOIN)
+    assert None not in [each.value for each in group.take_records()]
+
+
 def test_a_static_member_that_leaves_has_released_what_it_was_revoking():
     node = Coordinator()
     node.join("m", instance_id="i")

@@ -25,6 +25,10 @@ def test_a_team_is_large_once_several_members_exceed_the_seats():
         assert is_large(members, topics(*counts)) is expected, (members, counts)
 
 
+def test_a_team_whose_topics_do_not_exist_has_no_partitions():
+    assert assignment("m", 0, SEATS_MAX, []) == ()
+
+
 def test_the_even_parts_alone_cover_each_partition_once(monkeypatch):
     monkeypatch.setattr(assignor, "SEATS_MAX", 2)
     found = [places(assignment("m", rank, 3, topics(4, 2))) for rank in range(3)]
