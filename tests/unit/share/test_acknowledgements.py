@@ -1,0 +1,62 @@
+"""The form of acknowledgements, and which records they concern."""
+
+import pytest
+
+from raftkafka.model.api.share_fetch import TYPES_MAX, AcknowledgementBatch
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.share.acknowledgements import check_form, only_start, runs
+from tests.unit.share.test_deliveries import ACCEPT, REJECT, RELEASE, RENEW, RETURN, START, Queue
+
+
+def batch(first, last, *kinds):
+    return AcknowledgementBatch(first_offset=first, last_offset=last, acknowledge_types=bytes(kinds))
+
+
+def test_a_malformed_acknowledgement_is_an_invalid_request_that_says_why():
+    check_form([batch(1, TYPES_MAX, *[ACCEPT] * TYPES_MAX)], may_renew=False)
+    for malformed, reason in [
+        (batch(0, TYPES_MAX, *[ACCEPT] * (TYPES_MAX + 1)), "at most"),
+        (batch(0, 0, RENEW), "must say so"),
+        (batch(0, 0, START), "no acknowledge type 5"),
+        (batch(0, 0, RETURN), "no acknowledge type 6"),
+    ]:
+        with pytest.raises(ApiError, match=reason) as raised:
+            check_form([malformed], may_renew=False)
+        assert raised.value.code is ErrorCode.INVALID_REQUEST
+
+
+def test_one_other_type_among_starts_must_be_stored():
+    assert only_start([batch(0, 0, START), batch(1, 2, START, START)])
+    assert not only_start([batch(0, 0, START), batch(1, 2, START, ACCEPT)])
+
+
+def test_offsets_below_the_start_are_ignored():
+    assert runs(batch(3, 9, REJECT), 5) == [(5, 9, REJECT)]
+    assert runs(batch(3, 6, ACCEPT, REJECT, REJECT, RELEASE), 5) == [(5, 5, REJECT), (6, 6, RELEASE)]
+    queue = Queue()
+    queue.fetch("m", 5, finishes_batches=False)
+    queue.ack("m", (0, 2, ACCEPT))
+    assert queue.ack("m", (0, 1, ACCEPT), (1, 3, ACCEPT)) is ErrorCode.NONE
+    assert queue.deliveries.start_offset == 4
+
+
+def test_an_undelivered_offset_is_an_invalid_request_only_while_records_are_in_flight():
+    queue = Queue()
+    assert queue.ack("m", (0, 0, ACCEPT)) is ErrorCode.INVALID_RECORD_STATE
+    queue.fetch("m", 1)
+    assert queue.ack("m", (1, 1, ACCEPT)) is ErrorCode.INVALID_REQUEST
+
+
+def test_a_group_without_renewals_refuses_only_requests_that_have_one():
+    queue = Queue(renew_acknowledge_enable=False)
+    queue.fetch("m", 2)
+    assert queue.ack("m", (0, 1, ACCEPT, RENEW)) is ErrorCode.INVALID_RECORD_STATE
+    assert queue.ack("m", (0, 1, ACCEPT)) is ErrorCode.NONE
+
+
+def test_only_accepted_released_and_rejected_records_count_as_work():
+    for kind in range(7):
+        queue = Queue()
+        queue.fetch("m", 3)
+        finished = queue.deliveries.acknowledge("m", [batch(0, 2, kind)], queue.settings, queue.now)
+        assert finished == (3 if kind in (ACCEPT, RELEASE, REJECT) else 0), kind
