@@ -12,7 +12,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import Final
+from typing import Final, TypeVar
 
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded, Settle
@@ -27,11 +27,17 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import GroupId
 from raftkafka.model.settings.values import GroupSettings
 from raftkafka.model.slices import sliced, sliced_sparsely
+from raftkafka.model.topics import NAME_MAX_CHARS
+from raftkafka.record.build import RECORD_OVERHEAD_MAX
+from raftkafka.record.header import HEADER_BYTES
 
 _log = logging.getLogger("raftkafka.groups")
+_T = TypeVar("_T")
 
 RECORDS_PER_BATCH: Final = 500
 """Maximum number of tombstones per append."""
+TOMBSTONE_MAX_BYTES: Final = RECORD_OVERHEAD_MAX + NAME_MAX_CHARS + 10
+"""Without the group id. The key also has a version, two lengths and a partition."""
 
 _NONE: Final = ErrorCode.NONE
 _Batches = list[tuple[Sequence[GroupLogRecord], Encoded | None]]
@@ -106,7 +112,7 @@ class OffsetWriter:
                 return OffsetDeleteResponse(error_code=ErrorCode.GROUP_ID_NOT_FOUND)
             before = group.version
             decision = group.decide_delete_offsets(request)
-            batches = self._encoded(decision.records)
+            batches = self._encoded(group, decision.records)
             if not self._closed and group in self._groups and before == group.version:
                 break
         if not batches:
@@ -137,7 +143,7 @@ class OffsetWriter:
 
         group.membership.die()
         try:
-            batches = self._encoded(group.deletion())
+            batches = self._encoded(group, group.deletion())
         except asyncio.CancelledError:
             settled(ErrorCode.COORDINATOR_NOT_AVAILABLE)
             raise
@@ -170,9 +176,8 @@ class OffsetWriter:
             self._log.outcomes.add(self._end_deleted_topics)
 
     def _end_deleted_topics(self) -> None:
-        names = sorted(self._deleted)
-        for start in sliced(range(0, len(names), RECORDS_PER_BATCH)):
-            self._end_topics([each for each in names[start : start + RECORDS_PER_BATCH] if each in self._deleted])
+        for names in sliced(self._split(sorted(self._deleted))):
+            self._end_topics([each for each in names if each in self._deleted])
 
     def _end_topics(self, names: list[str]) -> ErrorCode:
         """Append the tombstones of these deleted topics. Returns why the log has refused them, or NONE."""
@@ -184,8 +189,11 @@ class OffsetWriter:
                 refusals.append(code)
                 return
             # Whatever the outcome, this shard's log has the records, and later offsets follow them.
+            readers: dict[Group, None] = {}
             for name in sliced(names):
-                self._removals.add(self._remove_orphans, self._groups.topic_deleted(name))
+                readers.update(dict.fromkeys(self._groups.topic_deleted(name)))
+            # Once for each group: an offset stays an orphan until its tombstone is committed.
+            self._removals.add(self._remove_orphans, readers)
 
         if names and not self._closed:
             self._log.append([topic_tombstone(each) for each in names], settled)
@@ -204,17 +212,22 @@ class OffsetWriter:
         self, group: Group, places: list[TopicPartitionTuple], still_due: Callable[..., list[TopicPartitionTuple]]
     ) -> None:
         """Write tombstones that do not depend on each other. `still_due(among=...)` checks them again after a pause."""
-        for start in sliced(range(0, len(places), RECORDS_PER_BATCH)):
+        for some in sliced(self._split(places, group.group_id)):
             if self._closed or group not in self._groups or group.membership.state is GroupState.DEAD:
                 return
-            if due := still_due(among=places[start : start + RECORDS_PER_BATCH]):
+            if due := still_due(among=some):
                 self._append(group, [(group.tombstones(due), None)], _ignore)
 
     # Tombstones
 
-    def _encoded(self, records: Sequence[GroupLogRecord]) -> _Batches:
-        batches = [records[start : start + RECORDS_PER_BATCH] for start in range(0, len(records), RECORDS_PER_BATCH)]
-        return [(each, self._log.encoded(each)) for each in batches]
+    def _split(self, items: Sequence[_T], group_id: str = "") -> list[list[_T]]:
+        """Runs of items whose tombstones fit in one append. A batch that is too large would be refused every time."""
+        fitting = (self._log.append_max_bytes - HEADER_BYTES) // (TOMBSTONE_MAX_BYTES + len(group_id.encode()))
+        step = max(1, min(fitting, RECORDS_PER_BATCH))
+        return [list(items[start : start + step]) for start in range(0, len(items), step)]
+
+    def _encoded(self, group: Group, records: Sequence[GroupLogRecord]) -> _Batches:
+        return [(each, self._log.encoded(each)) for each in self._split(records, group.group_id)]
 
     def _append(self, group: Group, batches: _Batches, settle: Settle) -> None:
         """`settle` receives NONE once all batches are committed, or else the first error."""
