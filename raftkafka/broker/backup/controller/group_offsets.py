@@ -37,6 +37,7 @@ from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.ports.object_store import BadObjectError, StoreError
 from raftkafka.share import snapshot
 from raftkafka.storage.backup.points import Point
+from raftkafka.storage.backup.trail import Trail
 
 PART_BYTES: Final = 64 << 10
 """A group's positions are split into parts of about this size, because a coordinator writes each part as one batch."""
@@ -154,14 +155,20 @@ def _share_states(membership: ShareMembership, point: Point, new_ids: Mapping[To
             elif states.is_added(saved_id, partition.index):
                 stored = FROM_START  # The topic got this partition after the group had begun to read it.
             if stored:
-                restored = _without_leader_epoch(stored)
+                restored = _restored_state(stored, point.trails[TopicIdPartition(saved_id, partition.index)])
                 yield Position(topic_id=new_ids[saved_id], partition=partition.index, snapshot=restored)
 
 
-def _without_leader_epoch(stored: bytes) -> bytes:
-    """The leader epochs of the saved cluster mean nothing here. May pause."""
+def _restored_state(stored: bytes, trail: Trail) -> bytes:
+    """The state without its leader epoch, which means nothing here, and without records that the backup lacks. May pause."""
     summary = snapshot.summary(stored)
-    return snapshot.encode(summary.next_offset, sliced(snapshot.spans_of(stored)), -1, summary.losses)
+    end = summary.next_offset
+    if not trail.is_whole:
+        end = min(end, trail.saved_end)  # New records get the later offsets, and must not count as finished.
+    spans = [each for each in sliced(snapshot.spans_of(stored)) if each.first < end]
+    if spans:
+        spans[-1].last = min(spans[-1].last, end - 1)
+    return snapshot.encode(end, sliced(spans), -1, summary.losses)
 
 
 async def send_positions(context: ControllerContext, parts: Sequence[GroupPositions]) -> set[str]:
