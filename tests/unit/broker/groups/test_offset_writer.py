@@ -215,6 +215,11 @@ async def test_a_shard_that_closes_during_a_deletion_writes_nothing():
         assert (await answer, await offsets.kept()) == (E.NOT_COORDINATOR, [0])
 
 
+async def test_offsets_stay_if_a_member_subscribes_in_a_pause_of_their_deletion():
+    async for offsets, answer, _ in interrupted(lambda each: each.delete([0]), lambda each: each.restore(READS_T), [0]):
+        assert (answer.topics[0].partitions[0].error_code, await offsets.kept()) == (E.GROUP_SUBSCRIBED_TO_TOPIC, [0])
+
+
 async def test_offsets_of_a_group_that_vanishes_in_a_pause_are_not_found():
     create = lambda offsets: offsets.groups.made("g")  # noqa: E731
     async for _, answer, _ in interrupted(lambda each: each.delete([0]), fail_first_commit, [], create):
@@ -324,6 +329,16 @@ async def test_a_commit_that_overtakes_the_removal_of_its_topic_stays(offsets):
     assert (await offsets.kept(), offsets.keys) == ([0], [("t", 0)])
     offsets.writer.topics_deleted({"t"})
     assert await offsets.kept() == []
+
+
+async def test_a_commit_in_a_pause_between_the_tombstones_of_topics_stays(offsets):
+    await offsets.store([0], "v")
+    await offsets.store([0], "u")
+    offsets.codes = [E.NOT_ENOUGH_REPLICAS] * 2
+    offsets.writer.topics_deleted({"t", "u", "v"})
+    with in_pause(0, lambda: offsets.send([1], "v")):
+        expire(offsets)
+    assert await offsets.kept("v") == [1]
 
 
 async def test_the_next_coordinator_writes_the_missing_tombstones_of_a_deleted_topic(offsets):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 
@@ -14,11 +15,12 @@ from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
     OffsetCommitPartition,
     OffsetCommitTopic,
+    OffsetDelete,
     OffsetFetchGroup,
 )
 from raftkafka.model.api.group_members import Heartbeat, LeaveGroup, LeavingMember, SyncGroup
 from raftkafka.model.api.share_groups import ShareGroupHeartbeat
-from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.features import CONSUMER_GROUPS, SHARE_CHANGES
 from tests.unit.broker.coordinators.scripted import settled
 from tests.unit.broker.groups.consumers import FOO, Classic, Consumer, Coordinator, joined
@@ -92,6 +94,7 @@ async def test_classic_requests_find_no_member_in_a_share_group_or_an_unknown_on
     assert len(group.membership.members) == 1
     await asyncio.sleep(node.world.settings.groups.share.session_timeout_ms / 1000 + 1)
     assert not group.membership.members
+    assert (await node.join("m")).error_code is E.INCONSISTENT_GROUP_PROTOCOL
 
 
 async def test_a_session_timeout_out_of_range_creates_no_group(make_world):
@@ -146,6 +149,14 @@ async def test_a_closed_shard_lets_no_member_leave_and_holds_no_groups(node):
     with pytest.raises(ApiError) as refusal:
         shard.leave(LeaveGroup(group_id="g", members=(LeavingMember(member_id=member_id),)))
     assert (refusal.value.code, list(shard)) == (E.NOT_COORDINATOR, [])
+    assert shard.offsets.delete_offsets(OffsetDelete(group_id="g", topics=())).error_code is E.NOT_COORDINATOR
+
+
+async def test_the_timer_of_a_deleted_group_does_nothing(node):
+    assert (await node.join()).error_code is E.MEMBER_ID_REQUIRED
+    assert await node.shard.offsets.delete_group("g") is E.NONE
+    await asyncio.sleep(11)
+    assert not list(node.shard)
 
 
 async def test_a_commit_without_a_member_needs_a_transaction_while_the_group_has_members(node):
@@ -154,6 +165,7 @@ async def test_a_commit_without_a_member_needs_a_transaction_while_the_group_has
         await join()
         assert await node.shard_commit() == [E.UNKNOWN_MEMBER_ID]
         assert await node.shard_commit(producer=(7, 0)) == [E.NONE]
+    await node.reopen()
     assert node.shown() == {}
     node.shard.transaction_ended(7, commits=True)
     await settled()
@@ -173,7 +185,7 @@ async def test_a_member_of_a_consumer_group_commits_and_fetches_with_its_epoch(n
 async def test_only_a_fetch_that_asks_for_stable_offsets_waits_for_a_transaction(node):
     await node.shard_commit()
     await node.shard_commit(producer=(7, 0))
-    wanted = OffsetFetchGroup(group_id="g")
+    wanted = OffsetFetchGroup(group_id="g", member_id="a classic group ignores it", member_epoch=1)
     answers = [node.shard.fetch(wanted), node.shard.fetch(wanted, require_stable=True)]
     assert [each.topics[0].partitions[0].error_code for each in answers] == [E.NONE, E.UNSTABLE_OFFSET_COMMIT]
 
@@ -231,9 +243,19 @@ async def test_a_topic_that_is_recreated_during_the_load_loses_its_offsets(world
     loading.set()
     await settled()
     assert node.shown() == {"t": 7}
+    world.delete(world.store.image.topic_by_name("t"))
+    await world.until(lambda: node.shown() == {}, timeout_s=0.01)
 
 
-@pytest.mark.parametrize("stage", ["commit", "read"])
+async def test_a_damaged_log_loads_nothing(node, monkeypatch):
+    monkeypatch.setattr(CoordinatorLog, "load", Mock(side_effect=CorruptionError("a bit has flipped")))
+    node.hand_over()
+    node.take_over()
+    await settled()
+    assert node.fetch().error_code is E.NOT_COORDINATOR
+
+
+@pytest.mark.parametrize("stage", ["commit", "read", "check of topics"])
 async def test_a_shard_that_is_closed_before_it_serves_never_does(world, node, loading, stage):
     if stage == "commit":
         world.disk.gate.clear()
@@ -243,7 +265,10 @@ async def test_a_shard_that_is_closed_before_it_serves_never_does(world, node, l
     node.take_over()
     await settled()
     shard = node.shard
-    world.groups.stop()
+    if stage == "check of topics":
+        world.groups.parts.catalog.shape = lambda _: world.groups.stop()
+    else:
+        world.groups.stop()
     world.disk.gate.set()
     loading.set()
     await settled()
