@@ -32,6 +32,7 @@ def test_each_member_reads_every_partition(members, counts):
     assert set(map(len, assignments(members, counts))) == {sum(counts)}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("members", "counts"), [(1_000, (1_000,)), (1_000, (30, 3)), (3, (7, 20_000)), (200, (512, 512))]
 )

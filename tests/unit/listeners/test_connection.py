@@ -364,6 +364,7 @@ async def test_idle_connections_are_closed_but_waiting_ones_are_not(serve, until
     await until(lambda: patient.closed)
 
 
+@pytest.mark.long
 async def test_an_answer_for_who_has_gone_is_dropped(serve, until, caplog):
     waiting = []
 
@@ -383,6 +384,7 @@ async def test_an_answer_for_who_has_gone_is_dropped(serve, until, caplog):
     assert not [record for record in caplog.records if record.levelno >= logging.WARNING]
 
 
+@pytest.mark.long
 async def test_answers_that_call_back_leave_at_once_and_in_order(serve, until):
     waiting = []
 

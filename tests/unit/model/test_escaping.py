@@ -38,6 +38,7 @@ def test_nul_does_not_shorten_a_name():
     assert shell_word("billing\0x") == r"$'billing\134x00x'"
 
 
+@pytest.mark.long
 def test_no_message_puts_a_bare_name_into_a_command():
     bare = re.compile(
         r"\brk( [a-z-]+)+[ =]\{[\w.]*(name|topic|partition|group|group_id|transactional_id|file|path|host)\}"

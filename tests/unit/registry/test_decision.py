@@ -316,6 +316,7 @@ async def test_the_records_of_confluents_versions_are_replayed(registry):
     assert await registry("GET /config") == {"compatibilityLevel": "FULL"}
 
 
+@pytest.mark.long
 def test_malformed_records_leave_the_indexes_whole(registry):
     chance = random.Random(1)
     odd = [None, -1, 0, 1, 2, 2**31 - 1, 2**70, 1.5, "", "a", ":.x:a", "AAAA", True, [], [{}], {}, {"a": None}]

@@ -100,6 +100,7 @@ async def test_requests_stay_below_the_url(servers: tuple[Server, Server], monke
     assert other.requests == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "response",
     [b"", b"SSH-2.0\r\n", b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[", b"HTTP/1.1 200 OK\r\n\r\n" + b" " * 2_000],

@@ -165,6 +165,7 @@ async def test_a_large_write_is_sent_in_steps():
         assert server.transport.get_write_buffer_size() >= len(CONTENT) - transport.STEP_BYTES
 
 
+@pytest.mark.long
 async def test_writing_pauses_until_a_slow_reader_has_everything():
     async with connected() as (server, client):
         shrink(server)

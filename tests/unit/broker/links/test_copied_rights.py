@@ -342,6 +342,7 @@ def test_the_rate_of_an_address_has_an_origin_too(east, west):
         assert east.image.ip_rates.get("") == west.image.ip_rates.get("") == rate
 
 
+@pytest.mark.long
 def test_only_so_many_sources_are_remembered():
     here = Site("here")
     for number in range(LINKS_MAX + 1):

@@ -277,6 +277,7 @@ AFTER_A_PAUSE = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("remembers", [False, True])
 @pytest.mark.parametrize("pause_ms", [HOUR_MS - 60_000, HOUR_MS + 1])
 @pytest.mark.parametrize("name", AFTER_A_PAUSE)

@@ -36,6 +36,7 @@ def test_equal_settings_are_no_finding(ours):
     assert differences({}, ours) == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", [name for each in limits._MAXIMA.values() for name in each])
 def test_only_a_higher_maximum_is_named(name):
     [message] = differences({name: str(1 << 40)})

@@ -276,6 +276,7 @@ async def test_a_tiered_log_drops_a_tail_that_its_leader_cannot_vouch_for(world,
     assert bool(len(epochs)) is is_kept
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "head",
     [NO_HEAD, Head(manifest="m", end=1), Head(manifest="m", start=1, end=1)],
@@ -731,6 +732,7 @@ async def test_an_idle_follower_has_no_problem(orders):
     assert node_problems().current() == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("ending", ["answer", "deletion"])
 async def test_a_partition_that_the_leader_keeps_refusing_is_a_problem(world, leader, orders, ending):
     leader.rows[orders.topic_partition.topic_id] = lambda _: {"error_code": ErrorCode.KAFKA_STORAGE_ERROR}

@@ -87,6 +87,7 @@ async def test_a_look_at_one_batch_downloads_one_block(tier_of):
     assert len(tier.downloads) == 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("chunks", "chunk_blocks"), [(1, 400), (8, 50), (400, 1)])
 async def test_a_quick_reader_hardly_waits_for_the_store(tier_of, chunks, chunk_blocks):
     tier = tier_of(cached_blocks=128, chunks=chunks, chunk_blocks=chunk_blocks)

@@ -88,6 +88,7 @@ def test_a_name_stays_text_in_both_directions(name):
     assert_round_trip(named(name, name))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "name", ["*", "-", "~", "<<", "a: b #c", "a:", " a ", "a\nb", "\x85\u2028\ufeff", "주문", "x" * 200]
 )

@@ -163,6 +163,7 @@ async def test_nodes_that_accept_but_never_answer_are_passed_over(cluster):
     assert [node for node, request in cluster.requests if isinstance(request, CreateTopics)] == [3]
 
 
+@pytest.mark.long
 async def test_a_silent_node_that_uses_up_the_time_is_not_blamed_on_all_nodes(cluster):
     def script(node, request):
         if isinstance(request, DescribeQuorum):
@@ -176,6 +177,7 @@ async def test_a_silent_node_that_uses_up_the_time_is_not_blamed_on_all_nodes(cl
     assert failed.value.code is ErrorCode.REQUEST_TIMED_OUT
 
 
+@pytest.mark.long
 async def test_an_attempt_that_the_deadline_interrupts_reports_the_whole_wait(cluster):
     def script(node, request):
         if not isinstance(request, DescribeQuorum):
