@@ -117,13 +117,16 @@ class LogTruncation:
         if offset < min(self._lowest_cut(), self._state.log_end_offset):
             self.truncate_fully_and_start_at(offset)
             return
+        splits_batch = False
         with self._changing_whole():
             if offset < self._state.log_end_offset:
-                self._cut(offset)
+                splits_batch = self._cut(offset)
             else:
                 self._epoch_file.cut(self._state.log_end_offset)
         if self._state.log_end_offset < self._state.log_start_offset:
-            self.truncate_fully_and_start_at(offset)  # the log began within the batch that was removed
+            # The log began within the batch that was removed, or in a gap, which has no batch that the producers lack.
+            kept = None if splits_batch else ProducerTable(offset, self._state.producers.packed.items())
+            self.truncate_fully_and_start_at(offset, kept)
 
     @contextmanager
     def _changing_whole(self) -> Iterator[None]:
@@ -136,7 +139,8 @@ class LogTruncation:
                 self._state.failure = error
             raise
 
-    def _cut(self, offset: int) -> None:
+    def _cut(self, offset: int) -> bool:
+        """Returns whether `offset` lay behind the start of a batch."""
         self._compactor.stop()
         self._reads.forget()
         prepared, self._prepared = self._prepared, None
@@ -144,6 +148,7 @@ class LogTruncation:
         lookup.require_indexes(segment)
         found = lookup.locate(segment, offset)
         position, end = (segment.size, segment.next_offset) if found is None else found
+        splits_batch = found is not None and next(lookup.headers_from(segment, position))[1].base_offset < offset
         # Lower the durable end first, so a restart does not trust new bytes at previously synced positions. Steps
         # that need space also come first, so a full disk changes nothing. Recovery restores epochs that were dropped
         # too early.
@@ -162,6 +167,7 @@ class LogTruncation:
         self._compactor.cut(Offset(end))
         if end <= self._state.corrupt_from:
             self._state.corruption = None
+        return splits_batch
 
     def _rebuild_producers(self, prepared: ProducerTable | None) -> None:
         """After a deep truncation, replay the headers that `prepare_truncation` has not read. The next append needs them."""
