@@ -4,8 +4,8 @@ Layer 1, pure. The compressors come from zlib and from cramjam, which is importe
 an output limit and never produces more, as a guard against decompression bombs. That does not limit its time, because
 empty blocks, members and chunks yield nothing. The decompressors that are slow on those call `between` as they go.
 
-- gzip: one member at level 1. Several members are also read. cramjam takes 100 times as long as zlib for an empty
-  deflate block, so only threads give it gzip.
+- gzip: one member at level 1. Several members are also read. Only zlib reads it: cramjam takes 100 times as long for
+  an empty deflate block, and accepts a back-reference before the start, which clients cannot read.
 - snappy: the stream format of xerial's snappy-java (a 16-byte header, then length-prefixed chunks of at most 32 KiB).
   librdkafka's plain snappy is also read.
 - lz4: the frame format without checksums. Blocks of 64 KiB are independent, because Java readers refuse linked blocks.
@@ -211,6 +211,10 @@ def zstd_compress(plain: Packed) -> bytes:
 
 def stream_into(name: str, packed: Packed, out: memoryview) -> int:
     """Decompress "gzip", "lz4" or "zstd" into `out` and return the size. Raises CorruptionError, UnfoldsTooFarError."""
+    if name == "gzip":
+        plain = gzip_decompress(packed, len(out))
+        out[: len(plain)] = plain
+        return len(plain)
     import cramjam
 
     try:
