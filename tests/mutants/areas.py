@@ -43,6 +43,7 @@ AREAS = {
 """Patterns below raftkafka/, separated by spaces."""
 
 NO_RULES = ("statistics.py",)
+"""Files that only count."""
 
 
 def sources_of(root: Path, pattern: str) -> list[str]:
