@@ -90,25 +90,11 @@ def gzip_decompress(packed: Packed, max_bytes: int, between: Between = None) -> 
     return b"".join(parts)
 
 
-def short_gzip_into(packed: Packed, out: memoryview) -> int | None:
-    """As `stream_into`, with zlib, for one valid member of at most a stretch. None leaves anything else to `stream_into`.
-
-    Raises:
-        UnfoldsTooFarError: `out` is too small.
-    """
-    if len(packed) > GZIP_STRETCH_BYTES:
-        return None
-    member = zlib.decompressobj(_GZIP_WINDOW)
-    try:
-        plain = member.decompress(packed, len(out) + 1)
-    except zlib.error:
-        return None
-    if (size := len(plain)) > len(out):
-        raise UnfoldsTooFarError
-    if not member.eof or member.unused_data:
-        return None
-    out[:size] = plain
-    return size
+def gzip_into(packed: Packed, out: memoryview, between: Between = None) -> int:
+    """Decompress into `out` and return the size. Raises CorruptionError, UnfoldsTooFarError."""
+    plain = gzip_decompress(packed, len(out), between)
+    out[: len(plain)] = plain
+    return len(plain)
 
 
 def snappy_compress(plain: Packed) -> bytes:
@@ -210,11 +196,7 @@ def zstd_compress(plain: Packed) -> bytes:
 
 
 def stream_into(name: str, packed: Packed, out: memoryview) -> int:
-    """Decompress "gzip", "lz4" or "zstd" into `out` and return the size. Raises CorruptionError, UnfoldsTooFarError."""
-    if name == "gzip":
-        plain = gzip_decompress(packed, len(out))
-        out[: len(plain)] = plain
-        return len(plain)
+    """Decompress "lz4" or "zstd" into `out` and return the size. Raises CorruptionError, UnfoldsTooFarError."""
     import cramjam
 
     try:

@@ -18,8 +18,8 @@ from raftkafka.record.codecs import (
     UnfoldsTooFarError,
     gzip_compress,
     gzip_decompress,
+    gzip_into,
     lz4_compress,
-    short_gzip_into,
     snappy_compress,
     snappy_decompress,
     snappy_into,
@@ -44,7 +44,7 @@ _TARGETS: Final[Mapping[str, int | None]] = MappingProxyType(
     {**{name: codec for name, codec in CODECS.items() if codec}, "uncompressed": NO_COMPRESSION, PRODUCER: None}
 )
 
-_STREAM_NAMES: Final[Mapping[int, str]] = MappingProxyType({GZIP: "gzip", LZ4: "lz4", ZSTD: "zstd"})
+_STREAM_NAMES: Final[Mapping[int, str]] = MappingProxyType({LZ4: "lz4", ZSTD: "zstd"})
 
 
 def codec_of(name: str) -> int:
@@ -157,15 +157,16 @@ class Workspace:
         return room[:size]
 
     def _filled(self, codec: int, packed: Packed, room: memoryview) -> int:
+        between = None if self.grows else give_up
+        if codec == GZIP:
+            return gzip_into(packed, room, between)
         if codec == SNAPPY:
-            return snappy_into(packed, room, None if self.grows else _give_up)
-        if codec == GZIP and not self.grows:
-            size = short_gzip_into(packed, room)
-            return _give_up() if size is None else size
+            return snappy_into(packed, room, between)
         return stream_into(_STREAM_NAMES[codec], packed, room)
 
 
-def _give_up() -> NoReturn:
+def give_up() -> NoReturn:
+    """As `between` on the event loop, it leaves a long decompression to a thread."""
     raise WorkspaceFullError
 
 

@@ -10,7 +10,8 @@ from typing import Final
 
 from raftkafka.compiled import load
 from raftkafka.model.errors import CorruptionError
-from raftkafka.record.codecs import GZIP_STRETCH_BYTES, UnfoldsTooFarError, short_gzip_into, stream_into
+from raftkafka.record.codecs import GZIP_STRETCH_BYTES, UnfoldsTooFarError, gzip_into, stream_into
+from raftkafka.record.compression import WorkspaceFullError, give_up
 from raftkafka.record.header import GZIP, HEADER_BYTES, ZSTD
 from raftkafka.record.produced import Rules
 
@@ -33,7 +34,7 @@ FULL: Final = -1
 DECLINED: Final = -2
 
 _LARGEST_TIME_AT: Final = 35
-_BY_LIBRARY: Final = {GZIP: "gzip", ZSTD: "zstd"}
+_BY_LIBRARY: Final = frozenset({GZIP, ZSTD})
 """The compiled module decompresses the others itself: the library takes several times as long for a small batch."""
 
 
@@ -48,13 +49,12 @@ def unfold_into(codec: int, packed: memoryview, room: memoryview) -> int:
 def unfold_by_library(codec: int, packed: memoryview, room: memoryview) -> int:
     """As `unfold_into`, for gzip and zstd. Only a thread may pass more than `GZIP_STRETCH_BYTES` of gzip."""
     try:
-        if codec == GZIP and len(packed) <= GZIP_STRETCH_BYTES:
-            size = short_gzip_into(packed, room)
-            return DECLINED if size is None else size
-        return stream_into(_BY_LIBRARY[codec], packed, room) if codec in _BY_LIBRARY else DECLINED
+        if codec == GZIP:
+            return gzip_into(packed, room, give_up if len(packed) <= GZIP_STRETCH_BYTES else None)
+        return stream_into("zstd", packed, room) if codec == ZSTD else DECLINED
     except UnfoldsTooFarError:
         return FULL
-    except CorruptionError:
+    except (CorruptionError, WorkspaceFullError):
         return DECLINED
 
 

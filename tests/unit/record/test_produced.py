@@ -69,9 +69,9 @@ def test_a_workspace_either_grows_or_stops(packing):
         checked(content, workspace=fixed)
 
 
-@pytest.mark.parametrize(("grows", "error"), [(True, ApiError), (False, WorkspaceFullError)])
-def test_a_failed_attempt_counts_as_work(grows, error):
+@pytest.mark.parametrize("grows", [True, False])
+def test_a_failed_attempt_counts_as_work(grows):
     workspace = Workspace(10_000, grows=grows)
-    with pytest.raises(error):
+    with pytest.raises(ApiError):
         checked(batch(b"", first_ms=NOW, codec=GZIP, packed=PACK[GZIP](bytes(9_000))[:-5]), workspace=workspace)
     assert workspace.spent_bytes >= 9_000

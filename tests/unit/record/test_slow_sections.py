@@ -67,13 +67,18 @@ def test_no_batch_on_the_loop_is_too_large_for_zlib():
 
 @pytest.mark.usefixtures("without_cramjams_gzip")
 @pytest.mark.parametrize(
-    "packed",
-    [EMPTY_MEMBER + MEMBER, MEMBER + b"\0", MEMBER[:-1], MEMBER[:-5] + bytes(5)],
+    ("packed", "error"),
+    [
+        (EMPTY_MEMBER + MEMBER, WorkspaceFullError),
+        (MEMBER + b"\0", WorkspaceFullError),
+        (MEMBER[:-1], CorruptionError),
+        (MEMBER[:-5] + bytes(5), CorruptionError),
+    ],
     ids=["two members", "a byte more", "a byte less", "a wrong trailer"],
 )
-def test_any_other_gzip_is_judged_in_a_thread(packed):
+def test_the_loop_refuses_a_bad_gzip_member_and_leaves_a_second_one_to_a_thread(packed, error):
     assert unfold_by_library(GZIP, memoryview(packed), memoryview(bytearray(100))) == DECLINED
-    with pytest.raises(WorkspaceFullError):
+    with pytest.raises(error):
         on_loop(GZIP, packed)
 
 
