@@ -122,10 +122,8 @@ class CleaningReader:
         async for batches in self.batches(segment):
             rest, in_thread = batches, are_large(batches)
             while rest:
-                max_bytes = UNFOLDED_BYTES_MAX if in_thread else LOOP_UNFOLDED_BYTES_MAX
-                count, plain = await self.run(
-                    partial(_unfold, rest, wanted, self._room, max_bytes), in_thread=in_thread
-                )
+                step = partial(_unfold, rest, wanted, self._room, on_loop=not in_thread)
+                count, plain = await self.run(step, in_thread=in_thread)
                 if count:
                     yield rest[:count], plain
                 rest, in_thread = rest[count:], in_thread or not count
@@ -165,9 +163,10 @@ def _verified(chunk: memoryview, expected: int, end: int) -> tuple[list[Batch], 
 
 
 def _unfold(
-    batches: list[Batch], wanted: Callable[[BatchHeader], bool], room: memoryview, max_bytes: int
+    batches: list[Batch], wanted: Callable[[BatchHeader], bool], room: memoryview, *, on_loop: bool
 ) -> tuple[int, list[Plain]]:
     """How many batches make up the next step, and the records of the wanted ones."""
+    max_bytes = LOOP_UNFOLDED_BYTES_MAX if on_loop else UNFOLDED_BYTES_MAX
     plain: list[Plain] = []
     size = 0
     for count, (header, content) in enumerate(sliced(batches)):
@@ -177,7 +176,7 @@ def _unfold(
             continue
         section: Buffer | None = content[HEADER_BYTES:]
         if header.attributes & COMPRESSION_MASK:
-            if len(content) > max_bytes == LOOP_UNFOLDED_BYTES_MAX:
+            if on_loop and len(content) > max_bytes:
                 return count, plain  # even if it unfolds to little, that may take long
             # The checksum is valid, so records that are too large or malformed were sent that way.
             try:
@@ -190,7 +189,7 @@ def _unfold(
             except CorruptionError:
                 section = None
             except ApiError as error:
-                if error.code is ErrorCode.RECORD_LIST_TOO_LARGE and max_bytes < UNFOLDED_BYTES_MAX:
+                if error.code is ErrorCode.RECORD_LIST_TOO_LARGE and on_loop:
                     return count, plain
                 section = None
         plain.append((header, section))
