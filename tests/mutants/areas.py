@@ -70,6 +70,8 @@ def changed_lines(root: Path, revision: str) -> dict[str, set[int]]:
         command = ["git", *arguments, "--", "raftkafka/*.py"]
         return subprocess.run(command, cwd=root, check=True, stdout=subprocess.PIPE, text=True).stdout.splitlines()
 
+    if subprocess.run(["git", "rev-parse", "--verify", "--quiet", revision], cwd=root, capture_output=True).returncode:
+        raise ValueError(f"git does not know the revision {revision!r}")
     changed, lines = {}, set()
     for line in git("diff", "--unified=0", "--no-prefix", "--diff-filter=d", revision):
         if line.startswith("+++ raftkafka/"):

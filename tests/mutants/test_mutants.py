@@ -117,6 +117,10 @@ def test_only_the_lines_of_a_change_are_mutated(project):
     done, missed = mutate(project, "--since", "HEAD")
     assert missed == ["`size > 20` -> False (unreached)", "`size` > `20`: > -> >= (unreached)"], done
 
+    done, _ = mutate(project, "--since", "v9")
+    assert done.returncode == 2
+    assert done.stderr.endswith("error: git does not know the revision 'v9'\n")
+
 
 @pytest.mark.parametrize(
     ("code", "descriptions"),
