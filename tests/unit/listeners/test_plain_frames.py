@@ -101,14 +101,20 @@ class Client(NullProbe):
             await self.settle()
 
     async def settle(self):
-        connection = self.connection
-        while (
+        # After a check in a thread, a task awaits the commit. So its response takes a few more iterations of the loop.
+        idle = 0
+        while idle < 5 or self.is_busy():
+            idle = 0 if self.is_busy() else idle + 1
+            await asyncio.sleep(0)
+
+    def is_busy(self):
+        connection, produce_round = self.connection, self.server._connection_context.produce_round
+        return (
             turns().new
-            or (self.server._connection_context.produce_round and self.server._connection_context.produce_round.members)
+            or (produce_round and produce_round.members)
             or connection._job.function is not None
             or connection._exchange._appending is not None
-        ):
-            await asyncio.sleep(0)
+        )
 
     def rows(self, version=9):
         """The codes and offsets of each response since the last call."""
