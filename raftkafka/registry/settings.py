@@ -97,9 +97,13 @@ def delete_mode(state: State, call: Call) -> Json:
 
 
 def _clear_for_import(state: State, call: Call) -> None:
-    """Remove the soft-deleted versions of the scope, which would hold ids that the import may need."""
+    """Remove the soft-deleted versions of the scope, which would hold ids that the import may need.
+
+    The mode of all contexts needs every context empty, and removes nothing: one request should not purge them all.
+    """
     versions = state.in_scope(call.scope)
-    if not all(each.deleted for each in sliced(versions)):
+    affected = state.starting_with("") if call.scope == ALL_CONTEXTS else versions
+    if not all(each.deleted for each in sliced(affected)):
         raise RegistryError(Code.NOT_PERMITTED, "Cannot import into existing subjects without force=true")
     subjects = dict.fromkeys(each.subject for each in sliced(versions))
     for subject in sliced(subjects):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.unit.registry.handlers.letters import to
 
 IMPORT = {"mode": "IMPORT"}
@@ -128,6 +130,17 @@ async def test_import_mode_needs_a_scope_without_active_versions_and_removes_its
         ("DELETE /subjects/s2", [2]),
         ("PUT /mode", IMPORT, IMPORT),
         ("GET /subjects?deleted=true", [":.xy:s"]),
+    )
+
+
+@pytest.mark.parametrize("subject", ["s", ":.x:s"])
+async def test_import_mode_for_all_contexts_needs_them_empty_and_removes_nothing(registry, subject):
+    registry.store(subject, 1, 1, "a")
+    await registry.expect(
+        ("PUT /mode/:.__GLOBAL:", IMPORT, 42205),
+        (f"DELETE /subjects/{subject}", [1]),
+        ("PUT /mode/:.__GLOBAL:", IMPORT, IMPORT),
+        ("GET /subjects?deleted=true", [subject]),
     )
 
 
