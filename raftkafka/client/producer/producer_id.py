@@ -22,6 +22,8 @@ _log = logging.getLogger("raftkafka.client")
 
 BACKOFF_MAX_S: Final = 0.5
 """Nothing can be sent without an id, so a broker that has none is asked again soon."""
+_NO_RIGHT: Final = "a producer needs WRITE on a topic, or IDEMPOTENT_WRITE on the cluster"
+"""Either right gets an id. The error code names only the cluster, but it is usually the topic's right that is missing."""
 
 
 class Numbering:
@@ -90,7 +92,8 @@ class Identity(Numbering):
             self.producer_id = answer.producer_id
             self.last_error = None
             return
-        error = ApiError(answer.error_code, answer.error_message or "")
+        lacks_right = answer.error_code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+        error = ApiError(answer.error_code, _NO_RIGHT if lacks_right else answer.error_message or "")
         if error.code.retriable:
             raise error
         self.refusal = error

@@ -231,6 +231,7 @@ async def test_a_cluster_that_gives_no_ids_is_no_reason_to_wait(cluster):
             with pytest.raises(ApiError) as raised:
                 await producer.send_and_wait("t", b"x", partition=0)
             assert raised.value.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+            assert "needs WRITE on a topic" in str(raised.value)
 
 
 async def test_sequences_begin_again_after_the_largest(cluster):
