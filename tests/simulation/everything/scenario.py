@@ -69,7 +69,9 @@ class MoreFaults(UpkeepFaults):
 class Balancing(Upkeep):
     """Its producer writes to the shared topic, and to those of the consumer group."""
 
-    applications_type = partial(Applications, topics={LEDGER: (PARTITIONS, 3), **dict.fromkeys(LASTING, (1, 2))})
+    applications_type = staticmethod(  # from Python 3.14 on, a `partial` in a class becomes a method
+        partial(Applications, topics={LEDGER: (PARTITIONS, 3), **dict.fromkeys(LASTING, (1, 2))})
+    )
     faults_type = MoreFaults
     foreign_faults = (SITES_CUT, *of_tiers.NAMES)
 
