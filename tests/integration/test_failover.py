@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from typing import TYPE_CHECKING
 
 import pytest
+
+from raftkafka.client import Admin
+from raftkafka.model.errors import RaftKafkaError
 
 if TYPE_CHECKING:
     from tests.support.clusters import Cluster
@@ -16,6 +20,27 @@ pytestmark = pytest.mark.integration
 async def leaders(cluster: Cluster, topic: str) -> dict[int, int]:
     """Partition -> node that leads it."""
     return {int(each.partition): int(each.leader_id) for each in (await cluster.topic(topic)).partitions}
+
+
+async def stop_and_compare_replicas(cluster: Cluster, topic: str, partitions: int) -> None:
+    """A node that gets no processor time for a few seconds leaves the ISRs, and may lack records until it is back.
+
+    That node may still show the earlier ISRs, so every node is asked.
+    """
+
+    async def is_full_at(address: str) -> bool:
+        with contextlib.suppress(RaftKafkaError):
+            async with Admin(address) as admin:
+                [described] = await admin.describe_topics([topic])
+            return all(set(each.isr_nodes) == set(each.replica_nodes) for each in described.partitions)
+        return False
+
+    async def is_full_everywhere() -> bool:
+        return all(await asyncio.gather(*(is_full_at(place.address) for place in cluster.places)))
+
+    await cluster.eventually(is_full_everywhere, f"every node shows all replicas of {topic} in sync")
+    await cluster.stop()
+    cluster.assert_replicas_equal(topic, partitions)
 
 
 @pytest.mark.parametrize("role", [pytest.param("leader", marks=pytest.mark.release), "leader and controller"])
@@ -37,8 +62,7 @@ async def test_a_leader_is_killed_under_load(cluster: Cluster, role: str) -> Non
         await load.end()
     assert load.failures == []
     await load.assert_nothing_lost(cluster)
-    await cluster.stop()
-    cluster.assert_replicas_equal("t", 3)
+    await stop_and_compare_replicas(cluster, "t", 3)
 
 
 @pytest.mark.release
@@ -55,8 +79,7 @@ async def test_every_node_is_killed_in_turn(cluster: Cluster) -> None:
         await load.end()
     assert load.failures == []
     await load.assert_nothing_lost(cluster)
-    await cluster.stop()
-    cluster.assert_replicas_equal("t", 3)
+    await stop_and_compare_replicas(cluster, "t", 3)
 
 
 @pytest.mark.release
@@ -78,8 +101,7 @@ async def test_a_leader_stalls_and_what_it_has_not_read_makes_no_copies(cluster:
         await load.end()
     assert load.failures == []
     await load.assert_nothing_lost(cluster)
-    await cluster.stop()
-    cluster.assert_replicas_equal("t", 3)
+    await stop_and_compare_replicas(cluster, "t", 3)
 
 
 @pytest.mark.release
@@ -103,8 +125,7 @@ async def test_a_follower_stalls_and_goes_on(cluster: Cluster) -> None:
         await load.end()
     assert load.failures == []
     await load.assert_nothing_lost(cluster)
-    await cluster.stop()
-    cluster.assert_replicas_equal("t", 1)
+    await stop_and_compare_replicas(cluster, "t", 1)
 
 
 @pytest.mark.release
@@ -126,8 +147,7 @@ async def test_a_stalled_leader_acknowledges_nothing_when_it_wakes(cluster: Clus
         await load.more()
         await load.end()
     await load.assert_nothing_lost(cluster)
-    await cluster.stop()
-    cluster.assert_replicas_equal("t", 1)
+    await stop_and_compare_replicas(cluster, "t", 1)
 
 
 async def test_too_few_in_sync_replicas_acknowledge_nothing(cluster: Cluster) -> None:
@@ -147,5 +167,4 @@ async def test_too_few_in_sync_replicas_acknowledge_nothing(cluster: Cluster) ->
         await load.more()
         await load.end()
     await load.assert_nothing_lost(cluster)
-    await cluster.stop()
-    cluster.assert_replicas_equal("t", 1)
+    await stop_and_compare_replicas(cluster, "t", 1)
