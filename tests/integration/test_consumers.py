@@ -211,8 +211,11 @@ async def test_D7_200_kills_lose_nothing_and_repeat_only_what_was_not_committed(
             notes = tmp_path / f"{number}"
             pid = nursery.begin(notes, topic="t", **settings)
             if number < KILLS:
-                if number % 2:  # otherwise it may die before it has joined
+                # A third of the lives may die before they have joined. Another third read, however slow they are.
+                if number % 3 == 1:
                     await until(cluster, lambda notes=notes: lines_of(notes), "it is in the group")
+                elif number % 3 == 2:
+                    await until(cluster, lambda notes=notes: has_read(lines_of(notes)), "it has read")
                 await asyncio.sleep(chance.uniform(0, 0.1))
             else:
                 await until(
@@ -224,9 +227,13 @@ async def test_D7_200_kills_lose_nothing_and_repeat_only_what_was_not_committed(
             lives.append(lines_of(notes))
     for partition in range(partitions):
         check_lives(lives, partition, produced, seed)
-    working = sum(any(line.what == "read" for line in life) for life in lives)
+    working = sum(map(has_read, lives))
     print(f"{working} of {len(lives)} lives read something")
     assert working >= KILLS // 4, f"only {working} of {len(lives)} lives read anything: the kills hit nothing"
+
+
+def has_read(life: list[Line]) -> bool:
+    return any(line.what == "read" for line in life)
 
 
 def done(lives: list[list[Line]], last: list[Line], produced: int, partitions: int) -> bool:
