@@ -318,6 +318,8 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(
 
     async with Admin(mixed.bootstrap) as admin:
         assert await admin.list_topics() == sorted(topics)
+    for topic in (old, new):
+        await mixed.wait_isr_full_everywhere(topic)
     await mixed.stop()
     assert not mixed.with_file(JOURNAL_FILE)
     for topic in (old, new):

@@ -37,8 +37,7 @@ async def test_all_nodes_crash(cluster: Cluster, rounds: list[tuple[int, int, in
         await load.more(50)
         await load.end()
     await load.assert_nothing_lost(cluster)
-    await cluster.stop()
-    cluster.assert_replicas_equal("t", 3)
+    await cluster.stop_and_compare_replicas("t", 3)
 
 
 @pytest.mark.release

@@ -121,5 +121,4 @@ async def test_a_flipped_bit_in_one_of_three_replicas(cluster: Cluster) -> None:
     # The data was fetched again from another replica, so all three replicas are intact.
     await cluster.wait_isr_full("t")
     await load.assert_nothing_lost(cluster)
-    await cluster.stop()
-    cluster.assert_replicas_equal("t", 1)
+    await cluster.stop_and_compare_replicas("t", 1)

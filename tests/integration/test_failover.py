@@ -3,13 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from typing import TYPE_CHECKING
 
 import pytest
-
-from raftkafka.client import Admin
-from raftkafka.model.errors import RaftKafkaError
 
 if TYPE_CHECKING:
     from tests.support.clusters import Cluster
@@ -20,27 +16,6 @@ pytestmark = pytest.mark.integration
 async def leaders(cluster: Cluster, topic: str) -> dict[int, int]:
     """Partition -> node that leads it."""
     return {int(each.partition): int(each.leader_id) for each in (await cluster.topic(topic)).partitions}
-
-
-async def stop_and_compare_replicas(cluster: Cluster, topic: str, partitions: int) -> None:
-    """A node that gets no processor time for a few seconds leaves the ISRs, and may lack records until it is back.
-
-    That node may still show the earlier ISRs, so every node is asked.
-    """
-
-    async def is_full_at(address: str) -> bool:
-        with contextlib.suppress(RaftKafkaError):
-            async with Admin(address) as admin:
-                [described] = await admin.describe_topics([topic])
-            return all(set(each.isr_nodes) == set(each.replica_nodes) for each in described.partitions)
-        return False
-
-    async def is_full_everywhere() -> bool:
-        return all(await asyncio.gather(*(is_full_at(place.address) for place in cluster.places)))
-
-    await cluster.eventually(is_full_everywhere, f"every node shows all replicas of {topic} in sync")
-    await cluster.stop()
-    cluster.assert_replicas_equal(topic, partitions)
 
 
 @pytest.mark.parametrize("role", [pytest.param("leader", marks=pytest.mark.release), "leader and controller"])
@@ -62,7 +37,7 @@ async def test_a_leader_is_killed_under_load(cluster: Cluster, role: str) -> Non
         await load.end()
     assert load.failures == []
     await load.assert_nothing_lost(cluster)
-    await stop_and_compare_replicas(cluster, "t", 3)
+    await cluster.stop_and_compare_replicas("t", 3)
 
 
 @pytest.mark.release
@@ -79,7 +54,7 @@ async def test_every_node_is_killed_in_turn(cluster: Cluster) -> None:
         await load.end()
     assert load.failures == []
     await load.assert_nothing_lost(cluster)
-    await stop_and_compare_replicas(cluster, "t", 3)
+    await cluster.stop_and_compare_replicas("t", 3)
 
 
 @pytest.mark.release
@@ -101,7 +76,7 @@ async def test_a_leader_stalls_and_what_it_has_not_read_makes_no_copies(cluster:
         await load.end()
     assert load.failures == []
     await load.assert_nothing_lost(cluster)
-    await stop_and_compare_replicas(cluster, "t", 3)
+    await cluster.stop_and_compare_replicas("t", 3)
 
 
 @pytest.mark.release
@@ -125,7 +100,7 @@ async def test_a_follower_stalls_and_goes_on(cluster: Cluster) -> None:
         await load.end()
     assert load.failures == []
     await load.assert_nothing_lost(cluster)
-    await stop_and_compare_replicas(cluster, "t", 1)
+    await cluster.stop_and_compare_replicas("t", 1)
 
 
 @pytest.mark.release
@@ -147,7 +122,7 @@ async def test_a_stalled_leader_acknowledges_nothing_when_it_wakes(cluster: Clus
         await load.more()
         await load.end()
     await load.assert_nothing_lost(cluster)
-    await stop_and_compare_replicas(cluster, "t", 1)
+    await cluster.stop_and_compare_replicas("t", 1)
 
 
 async def test_too_few_in_sync_replicas_acknowledge_nothing(cluster: Cluster) -> None:
@@ -167,4 +142,4 @@ async def test_too_few_in_sync_replicas_acknowledge_nothing(cluster: Cluster) ->
         await load.more()
         await load.end()
     await load.assert_nothing_lost(cluster)
-    await stop_and_compare_replicas(cluster, "t", 1)
+    await cluster.stop_and_compare_replicas("t", 1)

@@ -77,5 +77,4 @@ async def test_a_clean_stop_of_all_and_a_new_start(cluster: Cluster) -> None:
     await cluster.ready()
     await cluster.wait_isr_full("t")
     await load.assert_nothing_lost(cluster)
-    await cluster.stop()
-    cluster.assert_replicas_equal("t", 3)
+    await cluster.stop_and_compare_replicas("t", 3)

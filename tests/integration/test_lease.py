@@ -90,5 +90,4 @@ async def test_a_leader_that_slept_through_its_session_acknowledges_nothing(
     values = [value for _, value in (await cluster.read_all("t"))[0]]
     assert len(values) == 2 * CONNECTIONS
     assert not [value for value in values if value is not None and int(value.split(b"-")[1]) >= 100]
-    await cluster.stop()
-    cluster.assert_replicas_equal("t", 1)
+    await cluster.stop_and_compare_replicas("t", 1)

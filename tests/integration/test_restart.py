@@ -78,8 +78,7 @@ async def test_a_clean_stop_moves_leaders_first(cluster: Cluster) -> None:
         await load.end()
     assert load.failures == []
     await load.assert_nothing_lost(cluster)
-    await cluster.stop()
-    cluster.assert_replicas_equal("t", 3)
+    await cluster.stop_and_compare_replicas("t", 3)
 
 
 @pytest.mark.release
@@ -115,8 +114,7 @@ async def test_a_topic_made_anew_while_a_replica_was_away(cluster: Cluster, clea
         await cluster.ready()
         await cluster.wait_isr_full("t")
         assert await values_of(cluster, "t") == new
-    await cluster.stop()
-    cluster.assert_replicas_equal("t", 1)
+    await cluster.stop_and_compare_replicas("t", 1)
 
 
 @pytest.mark.release

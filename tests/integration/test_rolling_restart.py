@@ -105,5 +105,4 @@ async def test_three_nodes_are_restarted_in_turn_under_load(new_cluster: Cluster
     values = [value for entries in found.values() for _, value in entries]
     # The idempotent producer resent the records that were in flight when a leader changed (I8).
     assert len(values) == len(set(values))
-    await cluster.stop()
-    cluster.assert_replicas_equal("t", PARTITIONS)
+    await cluster.stop_and_compare_replicas("t", PARTITIONS)

@@ -70,9 +70,7 @@ async def committed(cluster: Cluster) -> set[int]:
 
 
 async def are_equal_on_all_disks(cluster: Cluster) -> None:
-    await cluster.wait_isr_full("orders")
-    await cluster.stop()
-    cluster.assert_replicas_equal("orders", PARTITIONS)
+    await cluster.stop_and_compare_replicas("orders", PARTITIONS)
 
 
 async def run(

@@ -363,6 +363,21 @@ class Cluster:
         assert isinstance(found, TopicMetadata)
         return found
 
+    async def wait_isr_full_everywhere(self, name: str) -> None:
+        """A node that gets no processor time for a few seconds leaves the ISRs, and may still show the earlier ones."""
+
+        async def is_full_at(address: str) -> bool:
+            with contextlib.suppress(RaftKafkaError):
+                async with Admin(address, **self.client_options) as admin:
+                    [topic] = await admin.describe_topics([name])
+                return all(set(each.isr_nodes) == set(each.replica_nodes) for each in topic.partitions)
+            return False
+
+        async def is_full() -> bool:
+            return all(await asyncio.gather(*map(is_full_at, self.bootstrap.split(","))))
+
+        await eventually(is_full, f"every node shows all replicas of {name} in sync")
+
     async def controller(self) -> int:
         async def leader() -> int:
             with contextlib.suppress(RaftKafkaError):
@@ -371,6 +386,11 @@ class Cluster:
             return 0
 
         return int(await eventually(leader, "there is a controller"))
+
+    async def stop_and_compare_replicas(self, topic: str, partitions: int) -> None:
+        await self.wait_isr_full_everywhere(topic)
+        await self.stop()
+        self.assert_replicas_equal(topic, partitions)
 
     def assert_replicas_equal(self, topic: str, partitions: int) -> None:
         """Check I3 on the disks of stopped nodes: all replicas have the same segments with the same bytes."""
