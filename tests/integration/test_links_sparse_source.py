@@ -9,7 +9,7 @@ import struct
 import pytest
 
 from raftkafka.cli.up.layout import HOST
-from raftkafka.client import Admin, TopicPartition
+from raftkafka.client import Admin, ApiError, TopicPartition
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.api.partitions import NewPartitions
 from raftkafka.wire.kafka import client as wire
@@ -55,7 +55,7 @@ def with_oldest_versions(response: bytes) -> bytes:
 
 
 @pytest.mark.parametrize("fault", ["drops", "ignores"])
-async def test_a_topic_is_copied_grown_and_promoted_with_a_note(new_cluster, single, fault):
+async def test_a_topic_is_copied_and_grown_and_its_promotion_needs_the_operators_word(new_cluster, single, fault):
     source, behind = new_cluster(1), Cluster.more_ports().client
     gateway = Gateway(behind)
     server = await asyncio.start_server(gateway.serve, HOST, 0)
@@ -81,6 +81,9 @@ async def test_a_topic_is_copied_grown_and_promoted_with_a_note(new_cluster, sin
             await caught_up(source, single, "orders")
             (link,) = await admin.describe_links(LINK)
             assert (link.problems, link.topics[0].problem) == ((), None)
+            with pytest.raises(ApiError, match=r"configs of topic 'orders' do not follow.*--exclude-topics"):
+                await admin.promote_link(LINK)
+            await admin.alter_link(LINK, settings=LinkSettings(bootstrap_servers=address, excluded_topics=("orders",)))
             promoted = await admin.promote_link(LINK)
             assert len(promoted.partitions) == 2
             assert any("'orders'" in each and "retention.ms=-1" in each for each in promoted.notes)

@@ -63,6 +63,10 @@ EXCUSES: Final[Excuses] = {
         Kind.STRICTER,
         "A closed connection no longer counts as a missing API, so it holds up the promotion.",
     ),
+    f"{_NODES}/test_links_sparse_source.py::test_a_topic_is_copied_grown_and_promoted_with_a_note": (
+        Kind.STRICTER,
+        "A source that does not answer about configs holds up the promotion, until the operator excludes the topic.",
+    ),
     f"{_NODES}/test_refused_starts.py::test_a_node_of_another_cluster": (
         Kind.INTERNALS,
         "It imitates a foreign directory by replacing meta.properties alone. The node now restores that from log-state.",
