@@ -10,6 +10,7 @@ import argparse
 import asyncio
 import logging
 import re
+import subprocess
 import sys
 import tempfile
 import time
@@ -27,7 +28,7 @@ from raftkafka.storage.journal.ring import DISK_SHARE
 from tests.chaos.cluster import ChaosCluster
 from tests.chaos.disks import FILE_SYSTEMS, LoopDisk, why_no_disks
 from tests.chaos.ledger import PARTITIONS, PLAIN, Ledger
-from tests.support.clusters import PATIENCE_S
+from tests.support.clusters import PATIENCE_S, PROGRAM, ROOT
 from tests.support.skips import is_refused
 
 NODE: Final = 1
@@ -119,7 +120,13 @@ class PowerCuts:
         self._cluster.disks[NODE].mount()
         self.totals.update(["cuts", f"cuts {when}"])
         if self._deletes_journal:
-            self._journal.unlink(missing_ok=True)
+            self._give_up_journal()
+
+    def _give_up_journal(self) -> None:
+        """A node notices that its journal is missing, and serves none of these logs until a repair accepts the loss."""
+        self._journal.unlink(missing_ok=True)
+        repair = [sys.executable, *PROGRAM, "log", "repair", self._journal.parent, "--execute"]
+        subprocess.run(repair, cwd=ROOT, check=True, timeout=PATIENCE_S)
 
     def _head(self) -> Head | None:
         return decode_head(self._page(0), str(self._journal))
