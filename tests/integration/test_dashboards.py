@@ -86,9 +86,10 @@ def targets(cluster: Cluster) -> list[str]:
 async def test_every_panel_shows_something(served: Served, prometheus: Prometheus, new_cluster: ClusterFactory) -> None:
     cluster, zookeeper_port, logins = served
     await cluster.create_topic("orders", partitions=PARTITIONS)
-    await link_to(new_cluster(1, {}), cluster, ["payments"])
+    source = new_cluster(1, {})
+    await link_to(source, cluster, ["payments"])
     await prometheus.start()
-    missing = list(panel_queries())
+    of_problems = [query for query in panel_queries() if "raftkafka_background_problem" in query.expr]
 
     async def gives_something(query: PanelQuery) -> bool:
         """Whether the query returns data for any node: some metrics exist only on the controller."""
@@ -102,15 +103,24 @@ async def test_every_panel_shows_something(served: Served, prometheus: Prometheu
                 return True
         return False
 
-    async def nothing_is_missing() -> bool:
-        missing[:] = [query for query in missing if not await gives_something(query)]
-        return not missing
+    async def wait_for_data(queries: list[PanelQuery]) -> None:
+        missing = list(queries)
 
-    async with load(cluster, zookeeper_port, logins):
+        async def nothing_is_missing() -> bool:
+            missing[:] = [query for query in missing if not await gives_something(query)]
+            return not missing
+
         try:
             await cluster.eventually(nothing_is_missing, "every panel shows something")
         except AssertionError:
             pytest.fail("no data: " + "; ".join(map(str, missing)))
+
+    async with load(cluster, zookeeper_port, logins):
+        await wait_for_data([query for query in panel_queries() if query not in of_problems])
+
+    # Problems have series only while they last. A link whose source is down has one.
+    source.kill(1)
+    await wait_for_data(of_problems)
     assert not await prometheus.unhealthy_rules()
 
 
@@ -194,9 +204,9 @@ async def err(cluster: Cluster) -> None:
             with contextlib.suppress(RaftKafkaError):
                 await admin.create_topic("orders")
             reader, writer = await asyncio.open_connection(HOST, place.ports.client)
-            writer.write(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
-            await reader.read()
-            writer.close()
+            with contextlib.closing(writer):
+                writer.write(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+                await reader.read()
             await asyncio.sleep(0.5)
 
 
