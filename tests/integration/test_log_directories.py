@@ -49,7 +49,8 @@ async def test_a_node_goes_on_without_one_of_its_log_directories(cluster: Cluste
         lost = partitions_in(gone)
         assert lost
         assert partitions_in(cluster.place(1).directory) == {0, 1, 2, 3} - lost != set()
-        remove_in_use(gone)
+        # It goes in one step. A replica that loses only its own files counts as damaged, and is copied again.
+        remove_in_use(gone.rename(gone.with_name("removed")))
 
         async def left_the_isr() -> bool:
             topic = await cluster.topic("t")
