@@ -395,9 +395,10 @@ class LogDirs:
         if opened is None or not opened.holds(partition):
             return  # deleted meanwhile, and its files with it
         if isinstance(error, FileError):
-            partition.log.take_offline(error)
-            partition.take_offline(error)
-            opened.is_there()  # all files may have gone with this one
+            opened.is_there()  # all files may have gone with this one, and then this log is not damaged
+            cause = opened.failed or error
+            partition.log.take_offline(cause)
+            partition.take_offline(cause)
             return
         if opened.failed is None:
             _log.error("%s: %s, the log directory %s goes offline", partition, error, opened.directory.path)

@@ -96,6 +96,8 @@ class LogRemover:
             partition.log.close(to_be_deleted=True)
         if key not in opened.found:
             return  # its creation has failed
+        if not opened.is_there():  # its files may only have seemed lost, and return with their disk
+            raise StorageError(f"the log directory {opened.directory.path} is offline: {opened.failed}")
         topic = opened.found[key]
         with opened.using_device():
             kept = opened.directory.set_aside(opened.directory.partition_path(topic, key.partition))

@@ -21,6 +21,7 @@ from raftkafka.model.errors import (
     StartupError,
     StorageError,
     SyncFailedError,
+    UnreadableError,
 )
 from raftkafka.model.ids import BrokerEpoch, NodeId
 from raftkafka.storage.directory import checkpoint
@@ -411,6 +412,25 @@ async def test_a_directory_that_was_removed_is_offline_for_good(two, tmp_path):
     assert response.error_code is ErrorCode.NONE
     (response,) = world.send(gone).partitions
     assert response.error_code is ErrorCode.KAFKA_STORAGE_ERROR
+
+
+@pytest.mark.parametrize(("removed", "is_damaged"), [("a", False), ("a/*-0", True)])
+async def test_a_missing_file_is_damage_only_while_its_log_directory_is_there(two, tmp_path, removed, is_damaged):
+    world, partition, _ = two
+    shutil.rmtree(*tmp_path.glob(removed))
+    partition.device_failed(UnreadableError("it was removed"))
+    assert [each.damaged for each in world.reconciler.offline()] == [is_damaged]
+    assert online(world) == [is_damaged, True]
+
+
+async def test_a_log_of_a_removed_directory_is_not_replaced_in_another(two, tmp_path):
+    world, gone, _ = two
+    shutil.rmtree(tmp_path / "a")
+    gone.take_offline(UnreadableError("it was removed"))
+    with pytest.raises(StorageError, match="is offline"):
+        await world.logs.set_aside(gone.topic_partition, gone.state)
+    assert world.logs.holds(gone.topic_partition)
+    assert online(world) == [False, True]
 
 
 async def test_a_removed_directory_is_not_made_anew_for_a_new_log(two, tmp_path):
