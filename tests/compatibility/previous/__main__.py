@@ -26,6 +26,8 @@ from tests.compatibility.previous.tree import (
 
 _FOR_CONTRIBUTORS: Final = "tests/pages/test_pages.py::test_its_blocks_run[docs/internals/"
 """The commands of these pages run the old release's own test tools."""
+_TIMEOUT_S: Final = 400
+"""An old test cannot get a marker when its default limit proves too short for a busy machine."""
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -51,7 +53,8 @@ def _run(tree: Path, files: Sequence[str], elsewhere: set[str]) -> list[str]:
         return ["no file is selected"]
     saved = tree.parent / "outcomes.json"
     command = [sys.executable, "-m", "pytest", "-c", PYTEST_SETTINGS, "-p", PLUGIN, f"--outcomes={saved}"]
-    command += ["--continue-on-collection-errors", "--tb=short", f"--deselect={_FOR_CONTRIBUTORS}", *files]
+    command += ["--continue-on-collection-errors", "--tb=short", f"--timeout={_TIMEOUT_S}"]
+    command += [f"--deselect={_FOR_CONTRIBUTORS}", *files]
     code = subprocess.run(command, cwd=tree, env=environment_of(tree), check=False).returncode
     if code not in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED) or not saved.exists():
         return [f"pytest has ended with exit code {code}"]

@@ -48,7 +48,7 @@ EXCUSES: Final[Excuses] = {
     ),
     f"{_NODES}/test_backup_contents.py::test_the_plan_names_a_topic_that_retention_will_empty": (
         Kind.CORRECTED,
-        "The topic gets a longer retention instead of being emptied.",
+        "By default, a restore now keeps the records. The note remains for a request that accepts their expiry.",
     ),
     f"{_NODES}/test_backup_refusals.py::test_a_rehearsal_changes_no_object_of_a_running_cluster": (
         Kind.CORRECTED,
@@ -75,6 +75,7 @@ EXCUSES: Final[Excuses] = {
         Kind.INTERNALS,
         "It reads an attribute of the node's table of share-partitions.",
     ),
+    f"{_NODES}/test_tiered_links.py": (Kind.INTERNALS, "Its fixture imports the cache of downloads, which has moved."),
 }
 
 
