@@ -3,6 +3,7 @@
 A file in `examples/` is named after a matcher, and may have a second part: `negative_offset.in_transaction.jsonl`. It is
 a stored history whose lines also have `ours`, the fields in which raftkafka differs. The last line has `wrong`, a list
 of changes to our answer. In both, null removes a field. `python -m tests.histories.example FILE...` records the answers.
+If the second part is `idle`, the recording lets the node's housekeeping run before the last step.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Self
 
+from raftkafka.broker.shares.shares import TIDY_INTERVAL_S
 from tests.histories.client import Answer
 from tests.histories.recording import Recording, changed, recorded
 from tests.histories.step import from_json
@@ -44,7 +46,9 @@ class Example:
 def record(path: Path) -> None:
     old = Example.load(path)
     history = old.recording.history
-    [recording] = recorded(lambda _: [history], with_rights=any(step.api == "CreateAcls" for step in history))
+    with_rights = any(step.api == "CreateAcls" for step in history)
+    idle_s = 3 * TIDY_INTERVAL_S if ".idle" in path.suffixes else 0  # markers are passed in the second whole round
+    [recording] = recorded(lambda _: [history], with_rights=with_rights, idle_s=idle_s)
     Example(recording, old.wrong).save(path)
 
 

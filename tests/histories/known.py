@@ -182,7 +182,8 @@ KNOWN: Final = (
         "If the classic group is rebalancing, or its assignment does not match its topics, the upgrade raises the epoch and "
         "computes a target. Kafka does so only if the joining member changes the subscriptions.",
         "In Kafka, the group can become Stable with partitions that have no owner. The upgrade fails there with "
-        "UNKNOWN_SERVER_ERROR if a member lacks the group's last protocol.",
+        "UNKNOWN_SERVER_ERROR if a member lacks the group's last protocol, or if `uniform` meets an assigned partition "
+        "that its topic does not have.",
         migrations.upgrade_computes_a_target,
         diverges=True,
     ),
@@ -307,8 +308,8 @@ KNOWN: Final = (
         "change. Kafka's is unknown until "
         "the first acknowledgement, and stays behind afterwards. It does not pass a deleted record that a member still holds, so other "
         "members cannot acknowledge that record. "
-        "It passes other deleted records at the next fetch, or earlier. The lag is never negative, and omits deleted and skipped "
-        "offsets.",
+        "It passes other deleted records at the next fetch, or earlier. If no record waits, it also passes markers and "
+        "aborted records without a fetch. The lag is never negative, and omits deleted and skipped offsets.",
         "The figures show the work that is left.",
         shares.offsets_are_current,
         diverges=shares.changes_holders,

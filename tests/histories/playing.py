@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import json
 
@@ -39,10 +40,12 @@ class Player:
                 await _remove_users(self._client)
 
 
-async def play(history: list[Step], broker: Broker) -> list[Answer]:
-    """An answer for each step."""
+async def play(history: list[Step], broker: Broker, *, idle_s: float = 0) -> list[Answer]:
+    """An answer for each step. The broker has no request for `idle_s` before the last one."""
     player = Player(broker)
-    for step in history:
+    for number, step in enumerate(history, start=1):
+        if idle_s and number == len(history):
+            await asyncio.sleep(idle_s)
         await player.play(step)
     await player.end()
     return player.answers

@@ -34,7 +34,7 @@ def changed(answer: Answer, changes: Answer) -> Answer:
     return {key: value for key, value in (answer | changes).items() if value is not None or key not in changes}
 
 
-def recorded(histories: Histories, *, with_rights: bool = False) -> list[Recording]:
+def recorded(histories: Histories, *, with_rights: bool = False, idle_s: float = 0) -> list[Recording]:
     """Starts and stops both brokers. Several histories play at once, so none of several may have a global ACL."""
     if MISSING:
         sys.exit(f"the recording {MISSING}")
@@ -43,15 +43,18 @@ def recorded(histories: Histories, *, with_rights: bool = False) -> list[Recordi
         apache_kafka(Path(directory, "kafka"), with_rights=with_rights) as kafka,
         contextlib.closing(Node(Path(directory, "raftkafka"), THIS_CHECKOUT, with_rights=with_rights)) as node,
     ):
-        return uvloop.run(_play_all(histories, node.address, kafka, with_rights=with_rights))
+        return uvloop.run(_play_all(histories, node.address, kafka, with_rights=with_rights, idle_s=idle_s))
 
 
-async def _play_all(histories: Histories, ours: str, kafkas: str, *, with_rights: bool) -> list[Recording]:
+async def _play_all(
+    histories: Histories, ours: str, kafkas: str, *, with_rights: bool, idle_s: float
+) -> list[Recording]:
     room = asyncio.Semaphore(AT_ONCE)
 
     async def record(history: list[Step]) -> Recording:
         async with room:
-            return Recording(history, *await asyncio.gather(play(history, node), play(history, kafka)))
+            answers = await asyncio.gather(*[play(history, each, idle_s=idle_s) for each in (node, kafka)])
+            return Recording(history, *answers)
 
     async with (
         connected(ours, is_kafka=False, with_rights=with_rights) as node,

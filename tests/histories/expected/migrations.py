@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from itertools import chain, pairwise
-from typing import Final
+from typing import Any, Final
 
 from tests.histories.client import Answer, about
 from tests.histories.difference import Difference
@@ -51,7 +51,7 @@ def upgrade_computes_a_target(found: Difference) -> Predictions:
     roster, kafkas = roster_of(found), found.kafkas_answer
     if found.step.move != "join" or not _is_classic(roster.last):
         return
-    if kafkas["error"] == "UNKNOWN_SERVER_ERROR" and roster.last["group state"] == "PreparingRebalance":
+    if kafkas["error"] == "UNKNOWN_SERVER_ERROR" and _kafka_cannot_upgrade(found.step, roster):
         frame = _upgraded(found, roster)
     elif is_beat(found, "join") and kafkas["group epoch"] == max(roster.generation, 1):
         frame, targets = kafkas, dict(kafkas["group targets"])
@@ -61,6 +61,13 @@ def upgrade_computes_a_target(found: Difference) -> Predictions:
     else:
         return
     yield from with_new_targets(found, roster, at_epoch(_with_claims(roster, frame), frame["group epoch"] + 1))
+
+
+def _kafka_cannot_upgrade(step: Any, roster: Roster) -> bool:
+    """A waiting member may lack the last protocol. Kafka's `uniform` fails on a partition that its topic does not have."""
+    assigned = _labeled(roster, chain(*map(places_in, roster.last["group members"])))
+    has_excess = not all(map(roster.logs.exists, assigned))
+    return roster.last["group state"] == "PreparingRebalance" or (step.assignor == "uniform" and has_excess)
 
 
 def _upgraded(found: Difference, roster: Roster) -> Answer:

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import Final
 
 from tests.histories.expected.logs import Log
 from tests.histories.workers import runs
 
 Records = list[tuple[int, int]]
 """Offsets with their delivery counts."""
+_IDLE_READ_BYTES: Final = 16 << 10
+"""The leader's search for the oldest waiting record does not see a larger batch behind a marker."""
 
 
 def records(ranges: list[list[int]] | None) -> Records:
@@ -38,11 +41,13 @@ class Queue:
     """The offsets that were lost with a connection, and that no later holder has released."""
     may_reach: int = 0
     """`next`, if the last fetch has passed the markers before its limit or a suspect stopped it."""
+    idle_reaches: set[int] = field(default_factory=set)
+    """The values of `next` if the leader's housekeeping has passed markers and aborted records after some step."""
     is_awaited: bool = False
     """The topic was created after the group had subscribed to its name."""
 
     def progress(self) -> set[tuple[int, int]]:
-        """The first unfinished offset and the lag. Only `trims` and `may_reach` leave a choice."""
+        """The first unfinished offset and the lag. Only `trims` and `reaches` leave a choice."""
         return {
             (
                 min([at for at in self.counts if at >= trim or at in self.holders], default=max(reached, trim)),
@@ -53,7 +58,20 @@ class Queue:
         }
 
     def reaches(self) -> set[int]:
-        return {self.next, max(self.next, self.may_reach)}
+        return {max(self.next, each) for each in (0, self.may_reach, *self.idle_reaches)}
+
+    def idle(self, *, committed: bool) -> None:
+        """Housekeeping passes offsets without records, unless it sees a record that waits."""
+        first = max(self.next, self.log.start)
+        if not self.log.markers or first >= self.log.end or (reached := self.next_record(committed=committed)) == first:
+            return
+        waiting = self.available(committed=committed)
+        if waiting and waiting[0][0] == reached:
+            batch = self.log.batch_at(reached)
+            if batch.step.padding * len(batch.offsets) > _IDLE_READ_BYTES:
+                self.idle_reaches.add(reached)
+        elif not waiting:
+            self.idle_reaches.add(reached)
 
     def starts(self) -> set[int]:
         return {start for start, _ in self.progress()}

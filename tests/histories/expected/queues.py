@@ -25,6 +25,8 @@ class Queues(dict[str, Queue]):
         """The topics that the group knows."""
         self.loaded: set[str] = set()
         """The partitions whose state the leader has in memory."""
+        self.watched: set[str] = set()
+        """Those that housekeeping may have loaded without a fetch, because the group had a backlog there."""
         self.voided: set[str] = set()
         """Those of them whose offsets were deleted after their last use."""
         self._group = group
@@ -70,6 +72,19 @@ class Queues(dict[str, Queue]):
             self.before_fetch(step, answer)
             if step.api == "ShareFetch":
                 self._fetch(step, answer)
+        self._idle()
+
+    def notice_topics(self) -> None:
+        """The members send heartbeats, as they do before the request of each step."""
+        self._subscribe()
+        self._idle()
+
+    def _idle(self) -> None:
+        """The node's housekeeping has its own timer, so it may run after any step."""
+        for place, queue in self.items():
+            if queue.next < queue.log.end:
+                self.watched.add(place)
+                queue.idle(committed=self.committed)
 
     def holds_suspect(self, member: str) -> bool:
         return any(
@@ -130,6 +145,7 @@ class Queues(dict[str, Queue]):
         if step.api == "DeleteTopics":
             self._forget({step.topic})
             self.loaded &= self.logs.keys()
+            self.watched &= self.logs.keys()
             self.voided &= self.logs.keys()
         elif step.api == "DeleteRecords" and step.place in self:
             self[step.place].trims.add(self.logs[step.place].start)
@@ -177,7 +193,7 @@ class Queues(dict[str, Queue]):
         self.voided.discard(place)
 
     def _forget(self, topics: set[str]) -> None:
-        self.voided |= {each for each in self.loaded if topic_of(each) in topics}
+        self.voided |= {each for each in self.loaded | self.watched if topic_of(each) in topics}
         self.topics -= topics
         for place in [each for each in self if topic_of(each) in topics]:
             del self[place]

@@ -135,11 +135,12 @@ def _refusals(found: Difference, queues: Queues, place: str) -> list[str]:
         return ["INVALID_REQUEST"]
     if place in queues.voided:  # the leader may still have the state from before the deletion
         return [*_NOT_HELD, "NOT_LEADER_OR_FOLLOWER"]
-    if place not in queues.loaded or queue is None:
-        return ["INVALID_RECORD_STATE" if place in queues.loaded else "UNKNOWN_TOPIC_OR_PARTITION"]
+    unloaded = [] if place in queues.loaded else ["UNKNOWN_TOPIC_OR_PARTITION"]
+    if queue is None or (unloaded and place not in queues.watched):
+        return unloaded or ["INVALID_RECORD_STATE"]
     last = max(offsets, default=-1)
     is_overlap = step.which == "twice" and len(offsets) > 1
-    return [
+    return unloaded + [
         "INVALID_REQUEST" if is_overlap or start < reached <= last else "INVALID_RECORD_STATE"
         for start in queue.starts()
         for reached in queue.reaches()
@@ -163,6 +164,7 @@ def _fetch_refusal(queues: Queues, labeled: str) -> str | None:
 def refusal_has_other_code(found: Difference) -> Predictions:
     if found.field == "ack_error" and found.kafkas in _NOT_HELD:
         queues = _before(found)
+        queues.notice_topics()
         codes, queue = _refusals(found, queues, found.place), queues.get(found.place)
         if found.kafkas == "UNKNOWN_TOPIC_OR_PARTITION" and queue and set(codes) == {"INVALID_RECORD_STATE"}:
             offsets = queues.acknowledged(found.step, found.place)
