@@ -149,6 +149,22 @@ async def test_a_store_that_fails_ends_all_reads_and_only_so_many_run_at_once(he
     assert asyncio.get_running_loop().time() - began == pytest.approx(1)
 
 
+async def test_a_failure_is_raised_only_once_the_other_reads_have_ended(here):
+    async def get(*_):
+        reading.append(asyncio.current_task())
+        if len(reading) == 2:
+            raise StoreError("no answer")
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.sleep(1)  # it closes its connection
+
+    reading, here.bucket.get = [], get
+    with pytest.raises(StoreError):
+        await first_times(here, trail(0, 10), target(partitions=2))
+    assert [each.done() for each in reading] == [True, True]
+
+
 # The plan
 
 

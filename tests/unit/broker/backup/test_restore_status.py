@@ -159,6 +159,14 @@ async def test_a_topic_that_is_deleted_while_it_is_filled_is_created_again(here)
     assert here.names(are_closed=False) == ["orders"]
 
 
+async def test_a_cluster_that_has_only_the_restored_topics_misses_none(here):
+    here.apply(DeleteTopic(topic_id=here.key(OFFSETS_TOPIC).topic_id))
+    here.keep()
+    here.reports[0] = UNFINISHED
+    await here.restore()
+    assert (list(here.image.topic_ids), await here.status()) == (["orders"], (None, False))
+
+
 async def test_many_topics_are_created_in_several_decisions(here, monkeypatch):
     monkeypatch.setattr(restore_start, "TOPICS_AT_ONCE", 1)
     here.lost.add(NOW_MS, "a", "b", "c", trails=dict.fromkeys("abc", here.log(count=1)))

@@ -8,13 +8,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.backup.controller import extent_merge
+from raftkafka.broker.backup.controller import backup_rounds, extent_merge
 from raftkafka.broker.backup.controller.backup_rounds import HOLDS_S, MERGE_EVERY, PROGRESS_S, RETRY_S
-from raftkafka.broker.backup.controller.object_check import EVERY_MIN_S
+from raftkafka.broker.backup.controller.object_check import EVERY_MIN_S, ObjectCheck
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.metadata.commands import DeleteTopic
-from raftkafka.model.api.backup_steps import SavedLog, SaveLogsResponse
+from raftkafka.model.api.backup_steps import CutStep, SavedLog, SaveLogsResponse
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import BACKUP
@@ -120,6 +120,12 @@ async def test_a_cut_that_fails_is_followed_by_a_pause_as_long_as_its_hold(here)
     assert asyncio.get_running_loop().time() - began >= sum(HOLDS_S[:-1])
 
 
+async def test_commits_are_held_four_times_for_a_quarter_second_and_then_twice_as_long_each_time(here):
+    here.fence(2)
+    await here.save()
+    assert [each.hold_ms for each in here.sent("CutLogs") if each.step is CutStep.HOLD] == [250, 500, 1_000, 2_000]
+
+
 # Callers
 
 
@@ -149,6 +155,32 @@ async def test_no_merge_and_no_check_outlives_the_rounds(here):
     await asyncio.sleep(1)
     await here.tasks.stop()
     assert asyncio.all_tasks() == before
+
+
+@pytest.mark.parametrize("is_hurried", [False, True])
+async def test_the_rounds_end_after_their_check_and_a_second_cancellation_does_not_leave_it_running(
+    here, monkeypatch, is_hurried
+):
+    async def end_slowly(name, seconds):
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.sleep(seconds)
+            ended.append(name)
+
+    ended = []
+    monkeypatch.setattr(ObjectCheck, "run", lambda _: end_slowly("check", 1))
+    if is_hurried:
+        monkeypatch.setattr(backup_rounds, "MERGE_EVERY", 1)
+        monkeypatch.setattr(backup_rounds, "merge", lambda *_: end_slowly("merge", 3))
+    await here.save()
+    await asyncio.sleep(1)
+    if is_hurried:
+        here.tasks.cancel()
+        await asyncio.sleep(2)
+    await here.tasks.stop()
+    assert ended == ["check"]
+    await asyncio.sleep(2)
 
 
 @pytest.mark.parametrize("is_cut_whole", [False, True])
@@ -238,6 +270,19 @@ async def test_a_long_upload_does_not_hide_that_its_cut_has_failed(here):
     assert seen == [0, 0, 1]
 
 
+async def test_a_long_upload_does_not_hide_that_another_has_failed(here):
+    async def slowly(node_id, request):
+        if node_id == 2:
+            return SaveLogsResponse(logs=(replace(here.upload(node_id, request).logs[0], reach=999),))
+        seen.append([each.causes[0] for each in node_problems().current()])
+        await asyncio.sleep(PROGRESS_S + 1)
+        return here.upload(node_id, replace(request, jobs=(replace(request.jobs[0], end=10 * len(seen)),)))
+
+    seen, here.answers["SaveLogs"] = [], slowly
+    await here.save(orders=30)
+    assert seen[-1] == ["bills-0 was compacted while it was being saved"]
+
+
 # Work beside the rounds
 
 
@@ -317,12 +362,12 @@ async def test_a_backup_needs_its_feature_level_and_a_new_cluster_gets_a_moment_
 async def test_a_cluster_that_has_never_had_a_backup_asks_the_store_nothing(here):
     await here.elect(backup_enable=False, backup_retention_ms=1, delete_delay_ms=1)
     here.bucket.fails, here.owner.has_lost = lambda *_: True, True
-    before = here.image
+    before = (here.image, here.index)
     assert (await here.rounds.live_objects()).garbage([]) == []
     for _ in range(3):
         assert await here.save() is None
         await asyncio.sleep(1)
-    assert here.image == before
+    assert (here.image, here.index) == before
 
 
 async def test_what_a_failed_round_has_uploaded_is_not_uploaded_again(here):

@@ -155,6 +155,14 @@ async def test_a_turn_does_not_wait_for_a_retry(partition, journal):
     assert turns == [E.COORDINATOR_NOT_AVAILABLE]
 
 
+async def test_a_refused_turn_does_not_wait_behind_queued_records(journal):
+    turns = []
+    *_, told_at_once = await together(
+        lambda: journal.write(change()), journal.close, lambda: journal.in_turn(turns.append), turns.copy
+    )
+    assert told_at_once == turns == [E.NOT_COORDINATOR]
+
+
 async def test_a_segment_limit_that_is_too_low_is_logged_once(partition, journal, caplog):
     partition.refusal = E.RECORD_LIST_TOO_LARGE
     journal.write(change())

@@ -9,6 +9,7 @@ import pytest
 
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.groups import parts
+from raftkafka.broker.responses.pending import results_of
 from raftkafka.group.consumer.values import ConsumerRecord, Epoch, Kind
 from raftkafka.group.effects import Client
 from raftkafka.model.api.committed_offsets import (
@@ -18,12 +19,20 @@ from raftkafka.model.api.committed_offsets import (
     OffsetDelete,
     OffsetFetchGroup,
 )
-from raftkafka.model.api.group_members import Heartbeat, LeaveGroup, LeavingMember, SyncGroup
+from raftkafka.model.api.group_members import (
+    Heartbeat,
+    JoinGroup,
+    JoinGroupProtocol,
+    LeaveGroup,
+    LeavingMember,
+    SyncGroup,
+)
 from raftkafka.model.api.share_groups import ShareGroupHeartbeat
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.features import CONSUMER_GROUPS, SHARE_CHANGES
 from tests.unit.broker.coordinators.scripted import settled
 from tests.unit.broker.groups.consumers import FOO, Classic, Consumer, Coordinator, joined
+from tests.unit.group.pauses import at_first_pause
 
 E = ErrorCode
 
@@ -97,6 +106,15 @@ async def test_classic_requests_find_no_member_in_a_share_group_or_an_unknown_on
     assert (await node.join("m")).error_code is E.INCONSISTENT_GROUP_PROTOCOL
 
 
+async def test_a_classic_member_cannot_join_a_share_group_by_naming_its_protocol_type(node):
+    beat = ShareGroupHeartbeat(group_id="g", member_id="m", member_epoch=0, subscribed_topic_names=("foo",))
+    await node.ask(lambda _, request: node.shard.shares.heartbeat(request, Client(client_id="", client_host="")), beat)
+    protocols = (JoinGroupProtocol(name="range", metadata=b""),)
+    timeouts = {"session_timeout_ms": 10_000, "rebalance_timeout_ms": 10_000}
+    request = JoinGroup(group_id="g", member_id="", protocol_type="share", protocols=protocols, **timeouts)
+    assert (await node.ask(node.members.join, request)).error_code is E.INCONSISTENT_GROUP_PROTOCOL
+
+
 async def test_a_session_timeout_out_of_range_creates_no_group(make_world):
     node = await Node.of(make_world(groups={"min_session_timeout_ms": 10_001}))
     assert ((await node.join()).error_code, list(node.shard)) == (E.INVALID_SESSION_TIMEOUT, [])
@@ -124,6 +142,16 @@ async def test_a_classic_member_has_left_a_consumer_group_once_that_is_committed
     world.disk.gate.set()
     await node.reopen()
     assert [each.member_id for each in (await node.described()).members] == ["a"]
+
+
+async def test_each_departure_is_on_its_way_to_the_log_before_other_requests_can_see_it(node):
+    await joined(node, "a", "b")
+    (group,), seen = node.shard, []
+    written = group.written
+    with at_first_pause(lambda: seen.append((len(group.membership.members), group.written > written))):
+        answer = node.leave("a")
+    await results_of([answer])
+    assert seen == [(1, True)]
 
 
 async def test_a_group_is_downgraded_when_an_operator_removes_its_last_new_member(node):

@@ -10,7 +10,7 @@ import pytest
 from raftkafka.broker.links.controller.metadata.topic_stopper import ABSENCE_S, SUSPICION_S, why_not_continued
 from raftkafka.metadata.commands import DeleteTopic
 from raftkafka.model.api.links import MirrorState
-from raftkafka.model.errors import ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode
 from tests.unit.broker.links.standby import Standby, ours, refusal, theirs
 
 COPYING, STOPPED = MirrorState.COPYING, MirrorState.STOPPED
@@ -103,6 +103,15 @@ async def test_a_healthy_link_needs_neither_the_agreement_of_the_brokers_nor_a_d
     await look(here)
     await heed_leaders(here)
     assert here.index == index
+
+
+async def test_the_source_is_asked_nothing_more_until_a_suspicion_has_lasted(here):
+    theirs(end=9)(here)
+    seen = await view(here)
+    here.source.faults["metadata"] = ApiError(ErrorCode.NETWORK_EXCEPTION)
+    await here.controller.stopper.look(*seen)
+    await asyncio.sleep(SUSPICION_S)
+    assert (await refusal(here.controller.stopper.look(*seen))).code is ErrorCode.NETWORK_EXCEPTION
 
 
 @pytest.mark.parametrize(("mirror_epoch", "state", "reason"), [(1, STOPPED, "other records"), (0, COPYING, "")])

@@ -176,6 +176,13 @@ async def test_start_offsets_follow_in_both_directions_and_are_written_only_if_t
     assert await here.copy(0, is_share_group=True) == (NONE, [0, 0], True)
 
 
+async def test_start_offsets_that_are_already_stored_need_no_log_that_takes_records(here):
+    await here.copy(5, is_share_group=True)
+    here.shard.parts.journal.refusal = ErrorCode.COORDINATOR_NOT_AVAILABLE
+    assert await here.copy(5, is_share_group=True) == (NONE, [5], False)
+    assert await here.copy(6, is_share_group=True) == (ErrorCode.COORDINATOR_NOT_AVAILABLE, [5], False)
+
+
 async def test_a_share_group_keeps_its_state_while_it_has_members_and_only_moves_forward_afterwards(here):
     await here.copy(5, 5, is_share_group=True)
     await here.share_heartbeat(0)

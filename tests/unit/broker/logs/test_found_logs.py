@@ -2,10 +2,11 @@
 
 import pytest
 
-from raftkafka.model.errors import StartupError
+from raftkafka.model.errors import DiskFullError, StartupError
 from raftkafka.model.features import LOG_STATE
 from raftkafka.model.ids import NO_NODE
 from raftkafka.storage.directory.inventory import INVENTORY_FILE
+from raftkafka.storage.directory.state_format import STATE_FILES
 from tests.unit.broker.logs.restarted import Restarted, image, key, stopped, topic
 
 
@@ -52,6 +53,16 @@ async def test_a_log_that_was_moved_to_a_new_directory_takes_its_state_along_eve
         node.logs = None
         found = node.start("/a", "/b")
     assert (found.path_of(key("x"), "x"), found.admit_losses(image(topic("x")))) == ("/b/x-0", False)
+    assert (await node.logs.open(key("x"), topic("x"))).high_watermark == 1
+
+
+async def test_a_moved_log_joins_the_state_file_that_its_new_directory_has():
+    node = Restarted("/a", "/b")
+    await node.open("x", records=1)
+    await node.stop()
+    node.disk.rename("/a/x-0", "/b/x-0")
+    node.fail(DiskFullError("no space for another state file"), "write_atomic", f"/b/{STATE_FILES[0]}")
+    assert node.start("/a", "/b").path_of(key("x"), "x") == "/b/x-0"
     assert (await node.logs.open(key("x"), topic("x"))).high_watermark == 1
 
 

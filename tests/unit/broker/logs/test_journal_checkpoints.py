@@ -1,12 +1,13 @@
 """When commits are released, and how the journal begins and ends while a node runs."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 
 from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.logs import journal_checkpointer
+from raftkafka.broker.logs import flusher, journal_checkpointer
 from raftkafka.broker.logs.journal_checkpointer import RETRY_S
 from raftkafka.broker.logs.late_sync import AFTER_JOURNAL_S, AFTER_SEGMENTS_S
 from raftkafka.model.errors import FileError, StorageError, SyncFailedError
@@ -40,6 +41,12 @@ async def with_entries(*topics, level=LOG_STATE):
 def is_synced(node, topic):
     inode = node.disk.host.inode(segment_of(topic))
     return inode.durable == inode.content
+
+
+def later_syncs(partition):
+    """A mock that is called by each sync of this log from now on."""
+    partition.log.files_to_sync = Mock(wraps=partition.log.files_to_sync)
+    return partition.log.files_to_sync
 
 
 # Checkpoints
@@ -229,6 +236,45 @@ async def test_the_journal_may_name_a_log_that_has_left_until_its_last_commit_is
     await node.open("b")
     assert (node.checkpointer.may_name(key_of("b")), node.live_commits()) == (False, [])
     assert await node.ends_after_power_loss("a", "b") == [3, 0]
+
+
+async def test_a_checkpoint_skips_a_log_that_was_deleted_before_its_portion(monkeypatch):
+    monkeypatch.setattr(journal_checkpointer, "PORTION_BYTES", 0)  # one log at a time
+    node, _, b = await with_entries("a", "b")
+    node.disk.holding = (segment_of("a"),)
+    await started(node.checkpointer.checkpoint())
+    await node.logs.delete(b)
+    syncs = later_syncs(b)
+    await node.disk.end_syncs()
+    assert (syncs.call_count, node.live_commits()) == (0, [])
+
+
+async def test_a_checkpoint_does_not_return_to_an_offline_log_that_was_deleted_meanwhile():
+    node, a, _ = await with_entries("a", "b", level=LOG_STATE - 1)
+    a.appender.begin_epoch(1)
+    node.disk.fail("create", ".next", FileError("permission denied"))
+    node.disk.holding = (segment_of("b"),)
+    await started(node.checkpointer.checkpoint())
+    node.disk.fail()
+    await node.logs.delete(a)
+    assert (a.offline is not None, node.live_commits()) == (True, [1])
+    syncs = later_syncs(a)
+    await node.disk.end_syncs()
+    assert (syncs.call_count, node.live_commits()) == (0, [])
+
+
+async def test_a_sync_that_is_requested_while_a_log_leaves_is_dropped(monkeypatch):
+    monkeypatch.setattr(flusher, "SYNCS_AT_ONCE", 1)
+    monkeypatch.setattr(flusher, "SHARE", 1)
+    node, _, a = await with_entries("b", "a")
+    node.disk.holding = (".log",)
+    removal = await started(node.checkpointer.before_removal(a))
+    await started(node.checkpointer.checkpoint())
+    await node.disk.end_sync()
+    assert (removal.done(), len(node.disk.held)) == (True, 1)
+    syncs = later_syncs(a)
+    await node.disk.end_syncs()
+    assert (syncs.call_count, node.live_commits()) == (0, [])
 
 
 # The beginning and the end

@@ -118,6 +118,11 @@ async def test_the_right_to_see_a_subject_shows_no_schema_by_its_id(registry):
     assert (await registry("GET /schemas/ids/1?subject=st", None, {"READ s", "READ st"}))["subject"] == "st"
 
 
+async def test_the_refusal_of_an_id_names_the_missing_right_but_no_subject(registry):
+    assert await registry("GET /schemas/ids/3", None, {"DESCRIBE s"}) == 40301
+    assert registry.message.endswith("is denied operation READ on every subject of schema 3")
+
+
 async def test_a_guid_names_a_schema_in_all_contexts_and_gives_no_id(registry):
     guid = await registry.field("guid", "/schemas/ids/1")
     answer = await registry(f"GET /schemas/guids/{guid.upper()}")

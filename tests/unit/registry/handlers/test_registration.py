@@ -163,6 +163,12 @@ async def test_a_reference_needs_an_active_version_of_the_same_context(registry)
     assert await registry.register(":.x:s", "u", references=[to(":.:base")]) == (1, 1)
 
 
+async def test_a_deleted_schema_is_still_found_once_the_version_that_it_refers_to_is_deleted(registry):
+    registry.store("base", 1, 1, "a", deleted=True)
+    registry.store("s", 1, 2, "u", references=[to("base", 1)], deleted=True)
+    assert await registry.look_up("s", "u", "?deleted=true", references=[to("base", 1)]) == (1, 2)
+
+
 async def test_references_are_resolved_once_each_and_before_their_users(registry):
     registry.store(":.x:a", 1, 1, "a", deleted=True)
     registry.store(":.x:b", 1, 2, "b", references=[to("a")])

@@ -11,6 +11,7 @@ from raftkafka.storage.log import LogChangedError
 from raftkafka.storage.producers.state import decode
 from tests.support.cleaning import Workers
 from tests.unit.storage.cleanup.scripted import COMPACT, LOGS, scripted
+from tests.unit.storage.recovery.log_files import LogFiles, batch, batches, outcome
 
 
 def last_offsets(table):
@@ -131,6 +132,13 @@ async def test_a_log_is_sound_again_once_its_damage_is_cut_off():
         assert (log.offline is None) is is_sound
 
 
+async def test_a_cut_in_a_missing_segment_ends_the_log_with_the_batch_before_it():
+    for offset in (3, 4):
+        log = await LogFiles({0: batches(0, 3), 6: batches(6, 9)}).open(durable_end=9)
+        log.truncation.truncate_to(offset)
+        assert (outcome(log), log.size_bytes) == ((3, None), len(batches(0, 3))), offset
+
+
 async def test_a_log_that_starts_again_has_the_given_producers_and_no_unsynced_records():
     for offset in (1, 9):
         files, table = await scripted("a@7 | b@7 c@7"), ProducerTable(offset)
@@ -197,6 +205,13 @@ async def test_a_closed_segment_that_was_not_loaded_takes_appends_after_a_cut():
     files.write("x y")
     await files.reopen()
     assert await files.shown() == "a b x y"
+
+
+async def test_a_closed_segment_that_was_not_loaded_forgets_the_timestamps_that_a_cut_removes():
+    files = LogFiles({0: batch(0, timestamp=5) + batch(1, timestamp=9), 2: batch(2)})
+    log = await files.open(await files.stop_cleanly(), clean=True)
+    log.truncation.truncate_to(1)
+    assert (log._segments.active.max_timestamp, log.reads.max_timestamp_offset(1)) == (5, (5, 0, 0))
 
 
 async def test_a_log_that_starts_again_without_producers_keeps_no_snapshot():
