@@ -136,6 +136,14 @@ def move_the_start_back(history: History) -> None:
     history.seen += [Seen(1.6, "node1", 1, ID, True, 2, 2, 2), Seen(1.7, "node1", 1, ID, True, 1, 2, 2)]
 
 
+def move_a_followers_start_back(history: History) -> None:
+    history.seen += [Seen(1.6, "node1", 1, ID, False, 1, 2, 2), Seen(1.7, "node1", 1, ID, False, 0, 2, 3)]
+
+
+def move_an_empty_followers_start_back_without_a_batch(history: History) -> None:
+    history.seen += [Seen(1.6, "node1", 1, ID, False, 2, 2, 2), Seen(1.7, "node1", 1, ID, False, 1, 2, 2)]
+
+
 def compact_too_much(history: History) -> None:
     history.replicas[4] = replace(history.replicas[4], records=history.replicas[4].records[1:])
 
@@ -291,6 +299,8 @@ PLANTED: list[tuple[str, Callable[[History], None]]] = [
     ("I12", assign_something_else_in_the_same_generation),
     ("I13", pass_the_end),
     ("I13", move_the_start_back),
+    ("I13", move_a_followers_start_back),
+    ("I13", move_an_empty_followers_start_back_without_a_batch),
     ("I14", compact_too_much),
     ("I14", change_what_compaction_keeps),
     ("I3", differ_where_both_have_a_record),
