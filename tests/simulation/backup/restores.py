@@ -28,6 +28,7 @@ class Restoring:
         self._clients.is_working = False
         self._links = self._clients.links()
         self._id = f"{random.getrandbits(64):x}"
+        self._spoiled_reads = source.audit.bucket.spoiled_reads
 
     def _fail(self, text: str) -> None:
         self._source.audit.fail("O11", f"after the restore of {self.reading.name.rpartition('/')[2]}, {text}")
@@ -73,7 +74,10 @@ class Restoring:
         for topic in topics:
             for index in range(len(topic.partitions)):
                 found, wanted = await self.read(self._new_name or topic.name, index), reading.copy_of(topic.name, index)
-                self._compare(topic, f"{topic.name}-{index}", found, wanted)
+                if self._has_rightful_gap(f"{self._new_name or topic.name}-{index}"):
+                    self._compare_with_gap(f"{topic.name}-{index}", found, wanted)
+                else:
+                    self._compare(topic, f"{topic.name}-{index}", found, wanted)
         if not reading.point.id.is_complete:
             self._source.actions["partial points restored"] += 1
             return
@@ -85,6 +89,21 @@ class Restoring:
         if not self._topic and all(each.output in image.topic_ids for each in (*STAGES, WORKER)):
             await self._check_queue()
             await self._go_on()
+
+    def _has_rightful_gap(self, partition: str) -> bool:
+        """The consent to a partial point also lets a restore skip what the store fails to return, if it says so."""
+        if self.reading.point.id.is_complete or self._source.audit.bucket.spoiled_reads == self._spoiled_reads:
+            return False
+        return any(f" {partition} offsets " in note for note in self._world.newest_image.backup.restore.report.notes)
+
+    def _compare_with_gap(self, name: str, found: Copy, wanted: Copy) -> None:
+        """Records outside the gap may be missing too, because it aborts the transactions that are open there."""
+        saved = wanted.records()
+        if extra := [each.offset for each in found.records() if each not in saved]:
+            self._fail(f"{name} has {extra}, which the point lacks")
+        if found.end < wanted.end:
+            self._fail(f"{name} ends at {found.end}, and not at {wanted.end}")
+        self._source.actions["logs restored with a gap"] += 1
 
     def _compare(self, topic: Any, name: str, found: Copy, wanted: Copy) -> None:
         """The restored topic has the configs of the old one, so its own retention and compaction apply."""

@@ -43,6 +43,8 @@ class Bucket:
         """The hosts that cannot reach the store."""
         self.hidden: set[str] = set()
         self.damaged: set[str] = set()
+        self.spoiled_reads = 0
+        """How often a reader has met an object of either set."""
         self.page_names = random.choice([7, 40, 1_000])
         self.late_until = 0.0
         self.on_write: Callable[[str, str, bytes], None] = lambda host, name, content: None
@@ -64,6 +66,7 @@ class Bucket:
                 del self.objects[name]
 
     def read(self, name: str, span: range | None) -> bytes | None:
+        self.spoiled_reads += name in self.hidden or name in self.damaged
         if name in self.hidden or (content := self.objects.get(name)) is None:
             return None
         content = content if span is None else content[span.start : span.stop]
