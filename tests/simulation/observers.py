@@ -271,7 +271,8 @@ async def _read(node: SimNode, partition: Partition) -> Replica:
             except ApiError:
                 if offset >= log.log_start_offset:
                     raise
-                return await _read(node, partition)  # retention has removed the segment meanwhile
+            if result is None or offset < log.log_start_offset:
+                return await _read(node, partition)  # retention has removed these records meanwhile
         for position, header in iter_headers(result.records):
             records += [
                 Record(record.offset, header.partition_leader_epoch, record.value or b"", record.key)
