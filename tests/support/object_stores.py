@@ -13,6 +13,7 @@ A client of a store may look for a cloud's metadata service. So a test is marked
 
 from __future__ import annotations
 
+import atexit
 import functools
 import os
 import shutil
@@ -20,8 +21,10 @@ import signal
 import subprocess
 import sys
 import time
+import traceback
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from types import FrameType
 from typing import Any, Final, Self
 from xml.etree import ElementTree
 
@@ -39,6 +42,21 @@ ISOLATED: Final = (
     "unshare", *(["--map-root-user"] if os.geteuid() else []), "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh",
 )  # fmt: skip
 """The prefix of a command that runs without a route."""
+
+
+@atexit.register
+def _await_obstores_threads() -> None:
+    """Let obstore's threads return from Python code, or the interpreter ends them and the process aborts.
+
+    Such a thread delivers a result with `call_soon_threadsafe`, in which asyncio's loop releases the interpreter lock.
+    On a busy machine, the test may end before the thread runs again. The uvloop of nodes and commands keeps the lock.
+    """
+
+    def is_delivering(top: FrameType) -> bool:
+        return any(frame.f_code.co_name == "call_soon_threadsafe" for frame, _ in traceback.walk_stack(top))
+
+    while any(map(is_delivering, sys._current_frames().values())):
+        time.sleep(0.01)
 
 
 def is_isolated() -> bool:
