@@ -168,7 +168,7 @@ def _check_stopped(parent: str) -> None:
     """
     if not os.path.exists(f"{parent}/{META_FILE}"):
         return
-    if _is_locked(f"{parent}/{LOCK_FILE}"):
+    if is_locked(f"{parent}/{LOCK_FILE}"):
         raise StartupError(f"{parent} is in use by a running broker: stop it first")
     if not os.path.exists(f"{parent}/{CLEAN_SHUTDOWN_FILE}"):
         raise StartupError(
@@ -176,7 +176,7 @@ def _check_stopped(parent: str) -> None:
         )
 
 
-def _is_locked(path: str) -> bool:
+def is_locked(path: str) -> bool:
     """Whether another process holds the lock file, by `fcntl` as Kafka does or by `flock`."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)

@@ -235,6 +235,29 @@ def test_fewer_nodes_than_the_cluster_has_are_refused(tmp_path):
     assert "has a cluster of 3 nodes: start it with --nodes 3, or choose another --data-dir" in done.stderr
 
 
+def test_an_edited_setting_reaches_the_node(tmp_path):
+    with Up(tmp_path):
+        pass
+    with (tmp_path / "data" / "node-1.properties").open("a", encoding="utf-8") as file:
+        file.write("num.partitions=7\n")
+    with Up(tmp_path):
+        rk("topic", "create", "orders")
+        assert len(json.loads(rk("topic", "describe", "orders", "--json"))["topics"][0]["partitions"]) == 7
+
+
+@pytest.mark.parametrize("offset", [0, 10], ids=["the same ports", "other ports"])
+def test_a_second_start_in_the_same_directory_changes_nothing(tmp_path, offset):
+    data = tmp_path / "data"
+    ports = ["--port", str(PORT + offset), "--http-port", str(PORT + 50 + offset)]
+    with Up(tmp_path):
+        before = (data / "node-1.properties").read_bytes()
+        command = [RK, "up", "--data-dir", data, "--nodes", "2", *ports]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S)
+    [line] = done.stderr.splitlines()
+    assert (done.returncode, f"node 1 of {data} is already running" in line) == (1, True)
+    assert [path.read_bytes() for path in data.glob("node-*.properties")] == [before]
+
+
 def test_the_object_store_moves_with_the_directory(tmp_path):
     (before := tmp_path / "before").mkdir()
     with Up(before):

@@ -77,7 +77,7 @@ def up(
     """
     from raftkafka.capture.file import read_capture
     from raftkafka.cli.up import secure as security
-    from raftkafka.cli.up.existing import cluster_directory, nodes_in, registry_port_in, voters_in
+    from raftkafka.cli.up.existing import cluster_directory, nodes_in, registry_port_in, running_in, voters_in
     from raftkafka.cli.up.layout import consecutive_ports, plan, port_in_use, prepare, with_registry
     from raftkafka.cli.up.processes import Children
     from raftkafka.cli.up.status import StatusLine
@@ -88,6 +88,8 @@ def up(
     data_dir = data_dir.absolute()
     nodes = nodes or nodes_in(data_dir) or 1
     directory = cluster_directory(data_dir, nodes)
+    if (running := running_in(directory)) is not None:
+        raise StartupError(f"node {running} of {directory} is already running; stop it, or choose another --data-dir")
     if (there := nodes_in(directory)) > nodes:
         raise StartupError(
             f"{directory} has a cluster of {there} nodes: start it with --nodes {there}, or choose another --data-dir"
@@ -111,7 +113,7 @@ def up(
         raise StartupError(f"port {taken} is in use; choose others with {options}")
     voters = voters_in(directory) if there else frozenset(place.node_id for place in places)
     more = partial(security.properties, directory, nodes=len(places)) if secure else _nothing
-    prepare(directory, places, voters=voters, more=more, has_store=True)
+    prepare(directory, places, voters=voters, more=more, has_store=True, keeps_edits=True)
     if secure:
         security.secure(directory, places)
     stop_on_term()
@@ -126,7 +128,7 @@ def up(
                 security.create_user(directory, places[0])
             if len(voters) < nodes:
                 _grow(places, there, security.client_options(directory) if secure else {})
-                prepare(directory, places, more=more, has_store=True)
+                prepare(directory, places, more=more, has_store=True, keeps_edits=True)
             if capture is not None:
                 _load(capture, directory, places, security.client_options(directory) if secure else {})
             _print_addresses(places)

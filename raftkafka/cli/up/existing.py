@@ -1,14 +1,12 @@
-"""Reads the node count, the voters and the registry's port from the data directory of an earlier `rk up`. Layer 5."""
+"""Reads the nodes, the voters and the registry's port from the data directory of an earlier `rk up`. Layer 5."""
 
 from __future__ import annotations
 
 import itertools
 import re
 from pathlib import Path
-from typing import Final
 
-_VOTERS: Final = re.compile(r"^controller\.quorum\.voters=(.*)$", re.MULTILINE)
-_REGISTRY: Final = re.compile(r"^schema\.registry\.listener=.*:(\d+)$", re.MULTILINE)
+from raftkafka.cli.up.edits import value_in
 
 
 def cluster_directory(data_dir: Path, nodes: int) -> Path:
@@ -22,16 +20,27 @@ def nodes_in(directory: Path) -> int:
     return next(number for number in itertools.count() if not _properties(directory, number + 1).exists())
 
 
+def running_in(directory: Path) -> int | None:
+    """The id of a node whose process holds its log directory, if there is one."""
+    for node_id in range(1, nodes_in(directory) + 1):
+        # Imported here, because a first start does not need these large modules.
+        from raftkafka.offline.kafka_files import is_locked
+        from raftkafka.storage.directory.log_directory import LOCK_FILE
+
+        if is_locked(f"{directory}/node-{node_id}/{LOCK_FILE}"):
+            return node_id
+    return None
+
+
 def voters_in(directory: Path) -> frozenset[int]:
     """The voter ids from the settings of node 1. A single node lists no voters and is the only one."""
-    found = _VOTERS.search(_properties(directory, 1).read_text(encoding="utf-8"))
-    return frozenset([1] if found is None else [int(each.partition("@")[0]) for each in found[1].split(",")])
+    voters = value_in(_properties(directory, 1), "controller.quorum.voters") or ""
+    return frozenset(map(int, re.findall(r"(\d+)@", voters))) or frozenset([1])
 
 
 def registry_port_in(directory: Path) -> int | None:
     """The port of the schema registry in the settings of node 1. None if it has run without one, or has never run."""
-    path = _properties(directory, 1)
-    found = _REGISTRY.search(path.read_text(encoding="utf-8")) if path.exists() else None
+    found = re.search(r":(\d{1,5})$", value_in(_properties(directory, 1), "schema.registry.listener") or "")
     return None if found is None else int(found[1])
 
 

@@ -14,6 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from raftkafka.cli.up import edits
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import Listener
 
@@ -116,20 +117,27 @@ def prepare(
     voters: Container[int] | None = None,
     more: Callable[[NodePlace], Sequence[str]] = lambda place: (),
     has_store: bool = False,
+    keeps_edits: bool = False,
 ) -> None:
     """Write the settings of all nodes, and their shared secret if it does not exist yet.
 
     `voters` are the ids of the voters, None for all nodes; the others join as observers. `more` returns extra lines,
     which override lines with the same key.
+
+    Raises:
+        ConfigurationError: `keeps_edits` is set and an edit cannot be kept. No node's file is changed then.
     """
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     secret = directory / "cluster.secret"
     if not secret.exists():
         write_secret(secret)
     voting = [place for place in places if voters is None or place.node_id in voters]
+    texts = {}
     for place in places:
         text = properties_of(place, places, secret, voting=voting, more=more(place), has_store=has_store)
-        place.properties.write_text(text, encoding="utf-8")
+        texts[place.properties] = edits.with_edits(place.properties, text) if keeps_edits else text
+    for path, text in texts.items():
+        edits.write(path, text)
 
 
 def write_secret(path: Path) -> None:
