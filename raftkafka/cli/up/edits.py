@@ -7,7 +7,7 @@ are in the same file so that one atomic write replaces both.
 from __future__ import annotations
 
 import zlib
-from collections.abc import Container, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -17,14 +17,15 @@ from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.settings.files.properties import Property, natural_lines, parse
 from raftkafka.model.text_files import text_of
 
-_NOTICE: Final = "# rk up keeps the lines that you add or change. It writes its own again at each start."
-_CHECKSUMS: Final = "# Checksums of its own lines:"
+_NOTICE: Final = "# rk up keeps the lines that you add or change. Leave the next comment as it is."
+_CHECKSUMS: Final = "# Checksums of the generated lines:"
 # `rk up` finds the nodes and their data by its own values of these.
 _FIXED: Final = {
     "broker.id": "the file's name",
     "node.id": "the file's name",
     "log.dirs": "--data-dir",
     "listeners": "--port and --secure",
+    "advertised.listeners": "--port and --secure",
     "controller.listener": "--port",
     "controller.quorum.voters": "--port and --nodes",
     "http.listener": "--http-port",
@@ -32,75 +33,80 @@ _FIXED: Final = {
 }
 
 
-def value_in(path: Path, key: str) -> str | None:
-    """A setting of a node's file, if both exist. Raises ConfigurationError."""
-    return {each.key: each.value for each in parse(_read(path), source=str(path))}.get(key)
+class NodeFile:
+    """A node's file as it is now; empty if there is none. Raises ConfigurationError if it is malformed."""
 
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        try:
+            text = text_of(path.read_bytes()) if path.exists() else ""
+        except ValueError as error:
+            raise ConfigurationError(f"{path}: the file {error}") from error
+        self._lines = natural_lines(text)
+        self._settings = parse(text, source=str(path))
+        listed = [line.removeprefix(_CHECKSUMS) for line in self._lines if line.startswith(_CHECKSUMS)]
+        self._checksums = listed[0].split() if listed else None
 
-def _read(path: Path) -> str:
-    """The text of a node's file, empty if there is none yet. Raises ConfigurationError."""
-    try:
-        return text_of(path.read_bytes())
-    except FileNotFoundError:
-        return ""
-    except ValueError as error:
-        raise ConfigurationError(f"{path}: the file {error}") from error
+    def generated_value(self, key: str) -> str | None:
+        """The value that the last start wrote, unless the user has changed or removed it."""
+        return next((each.value for each in self._generated({key}) if each.key == key), None)
 
+    def merged(self, generated: str, *, secure_keys: Iterable[str] = ()) -> str:
+        """The `generated` settings, with this file's edits in place of those with the same key.
 
-def with_edits(path: Path, generated: str) -> str:
-    """The new text of the file: the `generated` settings, with the user's lines in place of those with the same key.
+        Raises:
+            ConfigurationError: an edit changes a setting that follows from the options of `rk up`.
+        """
+        wanted = parse(generated, source=str(self.path))
+        values = {each.key: each.value for each in wanted}
+        fixed = dict.fromkeys(secure_keys, "--secure") | _FIXED
+        replaced = self._generated(values)
+        replaced += [each for each in self._settings if each.key in fixed and each.value == values.get(each.key)]
+        edits = [each for each in self._settings if each not in replaced]
+        for each in edits:
+            if each.key in fixed:
+                raise ConfigurationError(
+                    f"{self.path}:{each.line}: rk up takes {each.key} from {fixed[each.key]}; "
+                    "remove this line, or run the node with rk broker"
+                )
+        if self._checksums is None:
+            self._name_changes(replaced, values)
+        edited = {each.key for each in edits}
+        own = [each for each in wanted if each.key not in edited]
+        header = [_NOTICE, " ".join([_CHECKSUMS, *map(_checksum, own)])]
+        lines = natural_lines(generated)
+        return "\n".join([*header, *(lines[each.line - 1] for each in own), *self._without(replaced)]).rstrip() + "\n"
 
-    Raises:
-        ConfigurationError: the file is malformed, or changes a setting that follows from the options of `rk up`.
-    """
-    before = _read(path)
-    lines = natural_lines(before)
-    found = parse(before, source=str(path))
-    wanted = parse(generated, source=str(path))
-    written = _written(path, lines, found, wanted) | {_checksum(each) for each in wanted if each.key in _FIXED}
-    edits = [each for each in found if _checksum(each) not in written]
-    for each in edits:
-        if each.key in _FIXED:
-            raise ConfigurationError(
-                f"{path}:{each.line}: rk up takes {each.key} from {_FIXED[each.key]}; "
-                "remove this line, or run the node with rk broker"
-            )
-    edited = {each.key for each in edits}
-    own = [each for each in wanted if each.key not in edited]
-    replaced = _line_numbers([each for each in found if each not in edits])
-    kept = [
-        line
-        for number, line in enumerate(lines, start=1)
-        if number not in replaced and not line.startswith((_NOTICE, _CHECKSUMS))
-    ]
-    header = [_NOTICE, " ".join([_CHECKSUMS, *map(_checksum, own)])]
-    new = natural_lines(generated)
-    return "\n".join([*header, *(new[each.line - 1] for each in own), *kept]).rstrip("\n") + "\n"
+    def _generated(self, keys: Iterable[str]) -> list[Property]:
+        """The settings that the last start wrote. Releases up to 0.4.0 wrote no checksums, so there `keys` decide."""
+        if self._checksums is None:
+            return [each for each in self._settings if each.key in {*keys, *_FIXED}]
+        # Of two equal lines the second is the user's, who wants to keep that value.
+        first = {_checksum(each): each for each in reversed(self._settings)}
+        return [first[checksum] for checksum in self._checksums if checksum in first]
 
+    def _name_changes(self, replaced: Iterable[Property], values: Mapping[str, str]) -> None:
+        """Without checksums, an edited value looks like a generated one."""
+        for each in replaced:
+            if each.key not in _FIXED and each.value != values[each.key]:
+                say(f"{self.path}: {each.key} changes from {each.value} to {values[each.key]}")
 
-def _written(path: Path, lines: Sequence[str], found: Sequence[Property], wanted: Sequence[Property]) -> set[str]:
-    """The checksums of the settings that the last start wrote."""
-    for line in lines:
-        if line.startswith(_CHECKSUMS):
-            return set(line.removeprefix(_CHECKSUMS).split())
-    # Releases up to 0.4.0 wrote no checksums. The keys tell which lines are theirs, but not whether a value was edited.
-    values = {each.key: each.value for each in wanted}
-    for each in found:
-        if each.key not in _FIXED and values.get(each.key, each.value) != each.value:
-            say(f"{path}: {each.key} is now {values[each.key]}; if you had changed it, change it again")
-    return {_checksum(each) for each in found if each.key in values or each.key in _FIXED}
+    def _without(self, settings: Sequence[Property]) -> list[str]:
+        dropped = {number for each in settings for number in range(each.line, each.last_line + 1)}
+        return [
+            line
+            for number, line in enumerate(self._lines, start=1)
+            if number not in dropped and not line.startswith((_NOTICE, _CHECKSUMS))
+        ]
 
 
 def _checksum(setting: Property) -> str:
-    return f"{zlib.crc32(f'{setting.key}={setting.value}'.encode(errors='surrogatepass')):08x}"
+    line = f"{setting.key}={setting.value}"
+    return f"{zlib.crc32(line.encode()):08x}"
 
 
-def _line_numbers(settings: Sequence[Property]) -> Container[int]:
-    return {number for each in settings for number in range(each.line, each.last_line + 1)}
-
-
-def write(path: Path, text: str) -> None:
-    """Replace the file's text, and keep its mode, since the user may have added a secret."""
-    if text != _read(path):
-        mode = path.stat().st_mode & 0o777 if path.exists() else PUBLIC
-        replace_file(path.resolve(), text.encode(), mode=mode)
+def write(path: Path, text: str, *, like: Path) -> None:
+    """Replace a node's file. It gets the mode of `like`, where its edits come from, since they may hold a secret."""
+    content = text.encode()
+    if not path.exists() or path.read_bytes() != content:
+        replace_file(path.resolve(), content, mode=like.stat().st_mode & 0o777 if like.exists() else PUBLIC)

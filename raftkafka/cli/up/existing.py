@@ -6,7 +6,7 @@ import itertools
 import re
 from pathlib import Path
 
-from raftkafka.cli.up.edits import value_in
+from raftkafka.cli.up.edits import NodeFile
 
 
 def cluster_directory(data_dir: Path, nodes: int) -> Path:
@@ -33,14 +33,16 @@ def running_in(directory: Path) -> int | None:
 
 
 def voters_in(directory: Path) -> frozenset[int]:
-    """The voter ids from the settings of node 1. A single node lists no voters and is the only one."""
-    voters = value_in(_properties(directory, 1), "controller.quorum.voters") or ""
-    return frozenset(map(int, re.findall(r"(\d+)@", voters))) or frozenset([1])
+    """The voter ids from the first file in which they are not edited. A single node lists none and is the only one."""
+    for node_id in range(1, nodes_in(directory) + 1):
+        if voters := NodeFile(_properties(directory, node_id)).generated_value("controller.quorum.voters"):
+            return frozenset(map(int, re.findall(r"(\d+)@", voters)))
+    return frozenset([1])
 
 
 def registry_port_in(directory: Path) -> int | None:
     """The port of the schema registry in the settings of node 1. None if it has run without one, or has never run."""
-    found = re.search(r":(\d{1,5})$", value_in(_properties(directory, 1), "schema.registry.listener") or "")
+    found = re.search(r":(\d+)$", NodeFile(_properties(directory, 1)).generated_value("schema.registry.listener") or "")
     return None if found is None else int(found[1])
 
 

@@ -14,7 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from raftkafka.cli.up import edits
+from raftkafka.cli.up.edits import NodeFile, write
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import Listener
 
@@ -122,7 +122,7 @@ def prepare(
     """Write the settings of all nodes, and their shared secret if it does not exist yet.
 
     `voters` are the ids of the voters, None for all nodes; the others join as observers. `more` returns extra lines,
-    which override lines with the same key.
+    which override lines with the same key. With `keeps_edits`, a user's lines stay, but may not override those.
 
     Raises:
         ConfigurationError: `keeps_edits` is set and an edit cannot be kept. No node's file is changed then.
@@ -132,12 +132,16 @@ def prepare(
     if not secret.exists():
         write_secret(secret)
     voting = [place for place in places if voters is None or place.node_id in voters]
-    texts = {}
+    files = []
     for place in places:
         text = properties_of(place, places, secret, voting=voting, more=more(place), has_store=has_store)
-        texts[place.properties] = edits.with_edits(place.properties, text) if keeps_edits else text
-    for path, text in texts.items():
-        edits.write(path, text)
+        # A new node gets copies of the records, so it needs the same edits, for example of the retention.
+        source = (place if place.properties.exists() else places[0]).properties
+        if keeps_edits:
+            text = NodeFile(source).merged(text, secure_keys=[each.partition("=")[0] for each in more(place)])
+        files.append((place.properties, text, source))
+    for path, text, source in files:
+        write(path, text, like=source)
 
 
 def write_secret(path: Path) -> None:

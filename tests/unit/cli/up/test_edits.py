@@ -4,19 +4,28 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.cli.up.edits import value_in
+from raftkafka.cli.up import secure
 from raftkafka.cli.up.existing import registry_port_in, voters_in
 from raftkafka.cli.up.layout import consecutive_ports, plan, prepare, with_registry
 from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.settings.files.properties import parse
 from raftkafka.model.settings.load import load
 
 
-def start(directory, *, nodes=1, port=9092, registry=False, keeps_edits=True):
+def start(directory, *, nodes=1, port=9092, registry=False, is_secure=False, keeps_edits=True):
     places = plan(directory, consecutive_ports(nodes, port, 9644))
     if registry:
         places = with_registry(places, 8081, has_tls=False)
-    prepare(directory, places, has_store=True, keeps_edits=keeps_edits)
+
+    def more(place):
+        return secure.properties(directory, place, nodes=nodes) if is_secure else ()
+
+    prepare(directory, places, more=more, has_store=True, keeps_edits=keeps_edits)
     return [place.properties for place in places]
+
+
+def value_in(path, key):
+    return {each.key: each.value for each in parse(path.read_text(encoding="utf-8"), source="p")}.get(key)
 
 
 def edit(path, change, encoding="utf-8"):
@@ -77,6 +86,7 @@ def test_the_last_of_a_users_lines_counts_even_if_it_is_the_default(tmp_path):
         "node.id=7",
         "log.dirs=/elsewhere",
         "listeners=PLAINTEXT://0.0.0.0:9093",
+        "advertised.listeners=PLAINTEXT://localhost:9093",
         "controller.listener=CONTROLLER://127.0.0.1:1",
         "controller.quorum.voters=2@127.0.0.1:1",
         "http.listener=HTTP://127.0.0.1:1",
@@ -93,6 +103,34 @@ def test_an_edit_that_cannot_be_kept_is_refused_before_any_file_changes(tmp_path
     assert [path.read_bytes() for path in paths] == before
 
 
+@pytest.mark.parametrize(
+    "line", ["authorizer.class.name=", "listener.security.protocol.map=SASL_SSL:PLAINTEXT", "super.users=User:alice"]
+)
+def test_an_earlier_edit_cannot_undo_security(tmp_path, line):
+    [path] = start(tmp_path)
+    edit(path, lambda text: f"{text}{line}\n")
+    start(tmp_path)
+    with pytest.raises(ConfigurationError, match="from --secure"):
+        start(tmp_path, is_secure=True)
+
+
+@pytest.mark.parametrize("is_secure", [False, True])
+def test_new_nodes_start_with_the_edits_of_the_first(tmp_path, is_secure):
+    [path] = start(tmp_path, is_secure=is_secure)
+    edit(path, lambda text: text + "log.retention.hours=-1\nmin.insync.replicas=1\n")
+    path.chmod(0o600)
+    for node_id, each in enumerate(start(tmp_path, nodes=3, is_secure=is_secure), start=1):
+        keys = ("broker.id", "log.retention.hours", "min.insync.replicas", "default.replication.factor")
+        assert [value_in(each, key) for key in keys] == [str(node_id), "-1", "1", "3"]
+        assert each.stat().st_mode & 0o777 == 0o600
+
+
+def test_edited_voters_and_ports_are_not_taken_for_those_of_the_last_start(tmp_path):
+    path, _, _ = start(tmp_path, nodes=3, registry=True)
+    edit(path, lambda text: text.replace(",3@127.0.0.1:9194", "").replace(":8081", ":99999"))
+    assert (voters_in(tmp_path), registry_port_in(tmp_path)) == ({1, 2, 3}, None)
+
+
 def test_an_edited_port_that_agrees_with_the_options_is_accepted(tmp_path):
     [path] = start(tmp_path)
     edit(path, lambda text: text.replace(":9092", ":7000"))
@@ -107,7 +145,7 @@ def test_a_file_without_checksums_keeps_added_lines_and_names_replaced_values(tm
     start(tmp_path, port=7000)
     assert (value_in(path, "log.retention.hours"), registry_port_in(tmp_path)) == ("-1", None)
     [said] = capsys.readouterr().err.splitlines()
-    assert "default.replication.factor is now 1" in said
+    assert "default.replication.factor changes from 2 to 1" in said
 
 
 def test_a_private_file_stays_private_and_a_link_stays_a_link(tmp_path):
