@@ -80,6 +80,9 @@ NAMES_ANY_TOPIC = {
 SERVED_AS = {"DescribeTopicPartitions": "Metadata", "AlterReplicaLogDirs": "DescribeLogDirs"}
 """The audit log names the API that does the work."""
 
+CHANGES_SHARE_OFFSETS = {"AlterShareGroupOffsets", "DeleteShareGroupOffsets"}
+"""As in Apache Kafka, these need only READ on a topic, and their responses have its id."""
+
 LISTS_ACLS = {"DescribeAcls", "GET /rights"}
 
 
@@ -90,6 +93,8 @@ def may_know(rights, action, secret):
         return secret[0] in ("topic", "group", "transaction", "user", "subject")
     match secret:
         case "topic" | "topic id", topic if action == "DeleteTopics" and rights.may_delete(topic):
+            return True  # also where DESCRIBE is denied
+        case "topic id", topic if action in CHANGES_SHARE_OFFSETS and may("READ", "TOPIC", topic):
             return True  # also where DESCRIBE is denied
         case "topic" | "topic id", topic:
             return may("DESCRIBE", "TOPIC", topic) or (action in NAMES_ANY_TOPIC and may(NAMES_ANY_TOPIC[action]))
