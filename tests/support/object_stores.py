@@ -55,7 +55,9 @@ def _await_obstores_threads() -> None:
     def is_delivering(top: FrameType) -> bool:
         return any(frame.f_code.co_name == "call_soon_threadsafe" for frame, _ in traceback.walk_stack(top))
 
+    deadline = time.monotonic() + PATIENCE_S
     while any(map(is_delivering, sys._current_frames().values())):
+        assert time.monotonic() < deadline, "a thread of the store's library never ends its delivery"
         time.sleep(0.01)
 
 
