@@ -245,6 +245,38 @@ def test_an_edited_setting_reaches_the_node(tmp_path):
         assert len(json.loads(rk("topic", "describe", "orders", "--json"))["topics"][0]["partitions"]) == 7
 
 
+def test_moved_data_is_found_through_a_link_and_never_replaced_in_silence(tmp_path):
+    data, moved = tmp_path / "data", tmp_path / "moved"
+    directory, properties = data / "node-1", data / "node-1.properties"
+
+    def refusal():
+        command = [RK, "up", "--data-dir", data, "--port", str(PORT), "--http-port", str(PORT + 50)]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S)
+        [line] = done.stderr.splitlines()
+        assert done.returncode == 1
+        return line
+
+    with Up(tmp_path) as up:
+        rk("topic", "create", "orders")
+        assert "empty" not in up.out.read_text(encoding="utf-8")
+    directory.rename(moved)
+    generated = properties.read_text(encoding="utf-8")
+    properties.write_text(f"{generated}log.dirs={moved}\n", encoding="utf-8")
+    assert f"move the node's data to {directory} or link it there" in refusal()
+
+    properties.write_text(generated, encoding="utf-8")
+    directory.symlink_to(moved)
+    with Up(tmp_path):
+        assert "orders" in rk("topic", "list")
+
+    moved.rename(tmp_path / "unmounted")
+    assert f"{directory} links to {moved}, which is missing" in refusal()
+    assert not moved.exists()
+    directory.unlink()
+    with Up(tmp_path) as up:
+        up.hears(f"node 1 starts empty, because {directory} is missing")
+
+
 @pytest.mark.parametrize("offset", [0, 10], ids=["the same ports", "other ports"])
 def test_a_second_start_in_the_same_directory_changes_nothing(tmp_path, offset):
     data = tmp_path / "data"

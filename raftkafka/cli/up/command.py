@@ -78,7 +78,7 @@ def up(
     from raftkafka.capture.file import read_capture
     from raftkafka.cli.up import secure as security
     from raftkafka.cli.up.existing import cluster_directory, nodes_in, registry_port_in, running_in, voters_in
-    from raftkafka.cli.up.layout import consecutive_ports, plan, port_in_use, prepare, with_registry
+    from raftkafka.cli.up.layout import consecutive_ports, plan, port_in_use, prepare, with_registry, without_data
     from raftkafka.cli.up.processes import Children
     from raftkafka.cli.up.status import StatusLine
     from raftkafka.cli.up.supervisor import Supervisor
@@ -111,9 +111,12 @@ def up(
     # Check before starting a node: another program on its port would be mistaken for it.
     if (taken := port_in_use(places)) is not None:
         raise StartupError(f"port {taken} is in use; choose others with {options}")
+    empty = without_data(places[:there])
     voters = voters_in(directory) if there else frozenset(place.node_id for place in places)
     more = partial(security.properties, directory, nodes=len(places)) if secure else _nothing
     prepare(directory, places, voters=voters, more=more, has_store=True, keeps_edits=True)
+    for place in empty:
+        say(f"node {place.node_id} starts empty, because {place.directory} is missing")
     if secure:
         security.secure(directory, places)
     stop_on_term()

@@ -63,14 +63,9 @@ class NodeFile:
         replaced = self._generated(values)
         replaced += [each for each in self._settings if each.key in fixed and each.value == values.get(each.key)]
         edits = [each for each in self._settings if each not in replaced]
-        for each in edits:
-            if each.key in fixed:
-                raise ConfigurationError(
-                    f"{self.path}:{each.line}: rk up takes {each.key} from {fixed[each.key]}; "
-                    "remove this line, or run the node with rk broker"
-                )
+        self._refuse_fixed(edits, fixed, values)
         if self._checksums is None:
-            self._name_changes(replaced, values)
+            self._report_changes(replaced, values)
         edited = {each.key for each in edits}
         own = [each for each in wanted if each.key not in edited]
         header = [_NOTICE, " ".join([_CHECKSUMS, *map(_checksum, own)])]
@@ -81,11 +76,24 @@ class NodeFile:
         """The settings that the last start wrote. Releases up to 0.4.0 wrote no checksums, so there `keys` decide."""
         if self._checksums is None:
             return [each for each in self._settings if each.key in {*keys, *_FIXED}]
-        # Of two equal lines the second is the user's, who wants to keep that value.
+        # A user may repeat a generated line to keep its value, so only the first copy counts as generated.
         first = {_checksum(each): each for each in reversed(self._settings)}
         return [first[checksum] for checksum in self._checksums if checksum in first]
 
-    def _name_changes(self, replaced: Iterable[Property], values: Mapping[str, str]) -> None:
+    def _refuse_fixed(self, edits: Iterable[Property], fixed: Mapping[str, str], values: Mapping[str, str]) -> None:
+        """Refuse the first edit of a setting in `fixed`, which maps each key to the option that sets it."""
+        for each in edits:
+            if each.key not in fixed:
+                continue
+            advice = "remove this line"
+            if each.key == "log.dirs":
+                advice = f"move the node's data to {values[each.key]} or link it there, then {advice}"
+            raise ConfigurationError(
+                f"{self.path}:{each.line}: rk up takes {each.key} from {fixed[each.key]}; "
+                f"{advice}, or run the node with rk broker"
+            )
+
+    def _report_changes(self, replaced: Iterable[Property], values: Mapping[str, str]) -> None:
         """Without checksums, an edited value looks like a generated one."""
         for each in replaced:
             if each.key not in _FIXED and each.value != values[each.key]:

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from raftkafka.cli.up.edits import NodeFile, write
+from raftkafka.model.errors import StartupError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.values import Listener
 
@@ -80,6 +81,22 @@ def port_in_use(places: Sequence[NodePlace]) -> int | None:
             except OSError:
                 return port
     return None
+
+
+def without_data(places: Sequence[NodePlace]) -> list[NodePlace]:
+    """The nodes whose log directory is missing.
+
+    Raises:
+        StartupError: a directory is a broken link. The data may be on a disk that is not mounted.
+    """
+    missing = [place for place in places if not place.directory.exists()]
+    for place in missing:
+        if place.directory.is_symlink():
+            raise StartupError(
+                f"{place.directory} links to {place.directory.readlink()}, which is missing; "
+                f"bring it back, or remove the link to start node {place.node_id} empty"
+            )
+    return missing
 
 
 def free_ports(nodes: int) -> list[Ports]:
