@@ -332,10 +332,6 @@ class Log:
             if state.flushed_offset > before:
                 file.write_ahead()  # the journal knows nothing of these records, and they are about to be acknowledged
 
-    def void_journal(self) -> None:
-        """Keep all entries of the journal so far out of this log. They are those of an earlier log of its partition."""
-        self._segments.void_all()
-
     def allow_journal(self) -> None:
         """The names of all files were durable when the log was opened, so its first append needs no sync of its own."""
         self._segments.resume_journal()

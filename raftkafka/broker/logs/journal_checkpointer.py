@@ -84,8 +84,8 @@ class JournalCheckpointer:
         self._obstacles: dict[TopicIdPartition, StorageError] = {}
         """Why the logs in `_unreplayed` could not be replayed."""
         self._keeps_file = left is not None and left.damage is not None
-        self._departed = dict.fromkeys(self._unreplayed, 0)
-        """Logs that may be gone, with the last commit that may name them."""
+        self._departed: dict[TopicIdPartition, int] = {}
+        """The logs that this process has removed, with the last commit that may name them."""
         if left is not None:
             journal.head, journal.next_sequence = left.head, left.next_sequence
         self._late_sync = LateSync(self._note_durable, pause_s=AFTER_JOURNAL_S, of=journal.path)
@@ -124,8 +124,12 @@ class JournalCheckpointer:
             await self.checkpoint()
 
     def may_name(self, key: TopicIdPartition) -> bool:
-        """Whether a log that is gone may have live entries. A new log of its partition must then void them."""
-        return key in self._departed
+        """Whether a log that is gone may have live entries. A new log of its partition must then void them.
+
+        The journal of an earlier process may name any log: its head may be in the page cache only, and a power loss
+        then brings back the commits that it has released.
+        """
+        return self._is_left or key in self._departed
 
     async def before_removal(self, partition: Partition) -> None:
         """Return once the files of a log that takes no more appends may be closed."""

@@ -126,8 +126,6 @@ class LogOpener:
                 opened.keep_state_of(log)
             else:
                 opened.note_final(name)
-            if not existed and opened.checkpointer.may_name(key):
-                log.void_journal()
         except BaseException:
             log.close(to_be_deleted=True)
             raise
@@ -140,7 +138,8 @@ class LogOpener:
         await self._history.save(opened)
         await opened.forget(name)  # first, because after a crash the new log counts as found
         await opened.checkpointer.before_create(key)
-        path = await opened.directory.create(topic, key, since=self.broker_epoch)
+        journal = opened.journal if opened.checkpointer.may_name(key) else None
+        path = await opened.directory.create(topic, key, since=self.broker_epoch, stale_in=journal)
         for each in self._table.online():
             if each is not opened:
                 each.strike(name)

@@ -43,6 +43,7 @@ from raftkafka.storage.directory.state_file import StateFile
 from raftkafka.storage.directory.state_format import STATE_FILES
 from raftkafka.storage.directory.text_state import TextState
 from raftkafka.storage.directory.topic_ids import decode_topic_id, encode_topic_id
+from raftkafka.storage.journal.ring import Journal
 from raftkafka.storage.segment.segment import file_name
 
 __all__ = ["META_FILE", "PARTITION_METADATA_FILE", "FoundLog", "LogDirectory", "decode_topic_id", "encode_topic_id"]
@@ -313,17 +314,25 @@ class LogDirectory:
         return path
 
     async def create(
-        self, topic: str, topic_partition: TopicIdPartition, *, since: BrokerEpoch = NO_BROKER_EPOCH
+        self,
+        topic: str,
+        topic_partition: TopicIdPartition,
+        *,
+        since: BrokerEpoch = NO_BROKER_EPOCH,
+        stale_in: Journal | None = None,
     ) -> str:
         """Durably create a partition directory with its topic id, and list it.
 
         `since` is the current broker epoch. An existing directory with the same topic id is reused. A directory of an
-        older topic with the same name is set aside first.
+        older topic with the same name is set aside first. `stale_in` may have entries of an earlier log of the
+        partition. They are voided before the directory gets its topic id, because a start replays into every log it finds.
         """
         disk, name = self._disk, (topic, topic_partition.partition)
         path = self.partition_path(*name)
         if disk.exists(path):
             if folders.read_topic_id(disk, path) == topic_partition.topic_id:
+                if stale_in is not None:
+                    await stale_in.keep_out_of(disk.real_path(path))
                 return await self.reopen(topic, topic_partition, since=since)
             if disk.real_path(path) != path or not folders.is_empty(disk, path):
                 self.set_aside(path)
@@ -336,11 +345,14 @@ class LogDirectory:
         if disk.exists(path):
             await disk.sync_names(self.path)
         disk.make_dir(path)
+        if stale_in is not None:
+            await stale_in.keep_out_of(path)
         with ExitStack() as stack:
             files = [stack.enter_context(closing(disk.open(f"{path}/{each}", create=True))) for each in names]
             files[0].append([folders.encode_partition_metadata(topic_partition.topic_id)])
             await disk.sync(files)
-        durable_end = None if is_staged or self.state_file is None else Offset(0)
+        # Without an end in the state, the log's own files count until it is opened.
+        durable_end = None if is_staged or stale_in is not None or self.state_file is None else Offset(0)
         await self.state.add(name, LogState(topic_partition.topic_id, _known(since), durable_end=durable_end))
         return path
 

@@ -2,7 +2,7 @@
 
 Layer 2. Invariant: a void is durable before its range is truncated or compacted. A replay therefore never brings back
 what was removed, and never overwrites what took its place. Only a log with live entries in such a range gets the file.
-From feature level 14 on, the state of the log has its voids instead.
+From feature level 14 on, the state of the log takes over its voids when the log is opened.
 
     0
     <journal id in hexadecimal> <sequence> <base offset> <position> <end>
@@ -17,6 +17,7 @@ from collections.abc import Iterable
 from typing import Final, NamedTuple
 
 from raftkafka.model.errors import CorruptionError
+from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.ports.disk import Disk
 from raftkafka.storage.journal.layout import Head
 
@@ -52,9 +53,17 @@ def load_voids(disk: Disk, directory: str, head: Head) -> list[Void]:
 
 def add_void(disk: Disk, directory: str, head: Head, void: Void) -> None:
     """Durably add a void, and drop the outdated ones. Raises StorageError, or as `load_voids`."""
-    voids = [*load_voids(disk, directory, head), void]
+    disk.write_atomic(f"{directory}/{VOIDS_FILE}", _encode(head, [*load_voids(disk, directory, head), void]))
+
+
+async def void_all(disk: Disk, directory: str, head: Head, before_sequence: int) -> None:
+    """Durably void all entries of the commits below a sequence. Raises StorageError."""
+    await disk.replace(f"{directory}/{VOIDS_FILE}", _encode(head, [Void(before_sequence, 0, 0, INT64_MAX)]))
+
+
+def _encode(head: Head, voids: Iterable[Void]) -> bytes:
     lines = [_VERSION, *(" ".join([head.journal_id.hex(), *map(str, each)]) for each in voids), ""]
-    disk.write_atomic(f"{directory}/{VOIDS_FILE}", "\n".join(lines).encode("ascii"))
+    return "\n".join(lines).encode("ascii")
 
 
 def valid_bytes(voids: Iterable[Void], sequence: int, base_offset: int, position: int, size: int) -> int:

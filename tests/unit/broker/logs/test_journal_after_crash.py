@@ -1,5 +1,8 @@
 """A log opens only after its replay, and the journal stays until all of it is applied or given up."""
 
+import asyncio
+from itertools import count
+
 import pytest
 
 from raftkafka.broker.logs import journal_checkpointer
@@ -147,6 +150,64 @@ async def test_while_the_old_journal_stays_it_cannot_undo_a_truncation_or_fill_a
     await node.open("b")
     await settle()
     assert await node.ends_after_power_loss("a", "b", "c") == [1, 0, 2]
+
+
+@in_both_forms
+async def test_the_old_journal_fills_no_new_log_whose_creation_was_interrupted(level):
+    for steps_max in count():
+        node = await crashed("a", "b", level=level)
+        node.start()
+        node.disk.fail("write_at", segment_of("a"), FULL)
+        await node.logs.delete(await node.open("b"))
+        steps = count()
+
+        def interrupt(step, path, steps=steps, steps_max=steps_max):
+            if (step, path) == ("write_at", segment_of("a")) or next(steps) >= steps_max:
+                raise FULL
+
+        node.disk.on_step = interrupt
+        [opened] = await asyncio.gather(node.open("b"), return_exceptions=True)
+        assert await node.ends_after_power_loss("a", "b") == [2, 0], steps_max
+        if not isinstance(opened, StorageError):
+            break
+    assert steps_max > 5
+
+
+@in_both_forms
+async def test_the_old_journal_cannot_undo_a_truncation_of_a_log_that_returns_after_a_failed_deletion(level):
+    node = await crashed("a", "b", level=level)
+    node.start()
+    node.disk.fail("write_at", segment_of("a"), FULL)
+    b = await node.open("b")
+    b.log.truncation.truncate_to(1)
+    await node.logs.sync_files(b)
+    node.disk.fail("rename", "-delete", FULL)
+    with pytest.raises(DiskFullError):
+        await node.logs.delete(b)
+    node.disk.fail("write_at", segment_of("a"), FULL)
+    await node.open("b")
+    await node.logs.checkpoint_watermarks()
+    assert await node.ends_after_power_loss("a", "b") == [2, 1]
+
+
+@in_both_forms
+@pytest.mark.parametrize("stays", [False, True], ids=["the journal goes", "the journal stays"])
+async def test_a_new_log_gets_no_entries_that_a_power_loss_makes_live_again(level, stays):
+    node = Node(level)
+    a, b = await node.begin("a", "b")
+    await node.produce(b)
+    mark = node.journal.mark()
+    await node.produce(a)
+    await node.logs.delete(b)
+    node.journal.write_head(mark)
+    node.logs.drop()  # before the sync of that head
+    node.start()
+    if stays:
+        node.disk.fail("sync", segment_of("a"), FileError("permission denied"))
+    await node.open("b")
+    assert bool(node.journal_files()) == stays
+    await node.logs.checkpoint_watermarks()
+    assert await node.ends_after_power_loss("a", "b") == [2, 0]
 
 
 async def test_the_journal_waits_for_a_missing_log_until_that_is_replaced():
