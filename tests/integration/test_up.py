@@ -272,9 +272,9 @@ def test_moved_data_is_found_through_a_link_and_never_replaced_in_silence(tmp_pa
     moved.rename(tmp_path / "unmounted")
     assert f"{directory} links to {moved}, which is missing" in refusal()
     assert not moved.exists()
-    directory.unlink()
+    moved.mkdir()
     with Up(tmp_path) as up:
-        up.hears(f"node 1 starts empty, because {directory} is missing")
+        up.hears(f"node 1 starts empty, because {directory} has no data")
 
 
 @pytest.mark.parametrize("offset", [0, 10], ids=["the same ports", "other ports"])

@@ -116,7 +116,7 @@ def up(
     more = partial(security.properties, directory, nodes=len(places)) if secure else _nothing
     prepare(directory, places, voters=voters, more=more, has_store=True, keeps_edits=True)
     for place in empty:
-        say(f"node {place.node_id} starts empty, because {place.directory} is missing")
+        say(f"node {place.node_id} starts empty, because {place.directory} has no data")
     if secure:
         security.secure(directory, places)
     stop_on_term()

@@ -84,19 +84,18 @@ def port_in_use(places: Sequence[NodePlace]) -> int | None:
 
 
 def without_data(places: Sequence[NodePlace]) -> list[NodePlace]:
-    """The nodes whose log directory is missing.
+    """The nodes whose log directory is missing or empty.
 
     Raises:
         StartupError: a directory is a broken link. The data may be on a disk that is not mounted.
     """
-    missing = [place for place in places if not place.directory.exists()]
-    for place in missing:
-        if place.directory.is_symlink():
+    for place in places:
+        if place.directory.is_symlink() and not place.directory.exists():
             raise StartupError(
                 f"{place.directory} links to {place.directory.readlink()}, which is missing; "
                 f"bring it back, or remove the link to start node {place.node_id} empty"
             )
-    return missing
+    return [place for place in places if not any(place.directory.glob("*"))]
 
 
 def free_ports(nodes: int) -> list[Ports]:
