@@ -87,7 +87,9 @@ class JournalCheckpointer:
         self._departed: dict[TopicIdPartition, int] = {}
         """The logs that this process has removed, with the last commit that may name them."""
         if left is not None:
-            journal.head, journal.next_sequence = left.head, left.next_sequence
+            # Its head may be in the page cache only. A power loss then revives older commits, so all count as live.
+            journal.head = None if left.head is None else left.head._replace(first_live=0)
+            journal.next_sequence = left.next_sequence
         self._late_sync = LateSync(self._note_durable, pause_s=AFTER_JOURNAL_S, of=journal.path)
         writer.on_filling, writer.on_durable = self._start, self._late_sync.request
 
@@ -120,14 +122,14 @@ class JournalCheckpointer:
     async def before_create(self, key: TopicIdPartition) -> None:
         """Try to release the entries of an earlier log of this partition. See `may_name`."""
         self._unreplayed.pop(key, None)
-        if self.may_name(key):
+        await self.before_open(key)
+        if key in self._departed:
             await self.checkpoint()
 
     def may_name(self, key: TopicIdPartition) -> bool:
         """Whether a log that is gone may have live entries. A new log of its partition must then void them.
 
-        The journal of an earlier process may name any log: its head may be in the page cache only, and a power loss
-        then brings back the commits that it has released.
+        The journal of an earlier process may name any log, because all its commits count as live.
         """
         return self._is_left or key in self._departed
 

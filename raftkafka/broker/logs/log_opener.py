@@ -136,6 +136,8 @@ class LogOpener:
     async def _create(self, opened: OpenLogDir, key: TopicIdPartition, topic: str) -> str:
         name = (topic, int(key.partition))
         await self._history.save(opened)
+        if opened.checkpointer.may_name(key):
+            await opened.directory.void_leftover(topic, key, opened.journal)
         await opened.forget(name)  # first, because after a crash the new log counts as found
         await opened.checkpointer.before_create(key)
         journal = opened.journal if opened.checkpointer.may_name(key) else None

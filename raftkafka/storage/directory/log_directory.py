@@ -44,6 +44,7 @@ from raftkafka.storage.directory.state_format import STATE_FILES
 from raftkafka.storage.directory.text_state import TextState
 from raftkafka.storage.directory.topic_ids import decode_topic_id, encode_topic_id
 from raftkafka.storage.journal.ring import Journal
+from raftkafka.storage.journal.voids import void_all
 from raftkafka.storage.segment.segment import file_name
 
 __all__ = ["META_FILE", "PARTITION_METADATA_FILE", "FoundLog", "LogDirectory", "decode_topic_id", "encode_topic_id"]
@@ -331,8 +332,6 @@ class LogDirectory:
         path = self.partition_path(*name)
         if disk.exists(path):
             if folders.read_topic_id(disk, path) == topic_partition.topic_id:
-                if stale_in is not None:
-                    await stale_in.keep_out_of(disk.real_path(path))
                 return await self.reopen(topic, topic_partition, since=since)
             if disk.real_path(path) != path or not folders.is_empty(disk, path):
                 self.set_aside(path)
@@ -345,16 +344,24 @@ class LogDirectory:
         if disk.exists(path):
             await disk.sync_names(self.path)
         disk.make_dir(path)
-        if stale_in is not None:
-            await stale_in.keep_out_of(path)
+        durable_end = None if is_staged or self.state_file is None else Offset(0)
+        listed = LogState(topic_partition.topic_id, _known(since), durable_end=durable_end)
+        # Only the first log of a partition is staged.
+        if not is_staged and stale_in is not None and (head := stale_in.head) is not None:
+            void = await void_all(disk, path, head, stale_in.next_sequence)
+            listed = listed._replace(voids=(void,), voided_journal=head.journal_id)
         with ExitStack() as stack:
             files = [stack.enter_context(closing(disk.open(f"{path}/{each}", create=True))) for each in names]
             files[0].append([folders.encode_partition_metadata(topic_partition.topic_id)])
             await disk.sync(files)
-        # Without an end in the state, the log's own files count until it is opened.
-        durable_end = None if is_staged or stale_in is not None or self.state_file is None else Offset(0)
-        await self.state.add(name, LogState(topic_partition.topic_id, _known(since), durable_end=durable_end))
+        await self.state.add(name, listed)
         return path
+
+    async def void_leftover(self, topic: str, topic_partition: TopicIdPartition, journal: Journal) -> None:
+        """Keep the journal out of a directory that `create` would reuse, before the state forgets the voids of its log."""
+        path = self.log_path(topic, topic_partition.partition)
+        if journal.head is not None and folders.read_topic_id(self._disk, path) == topic_partition.topic_id:
+            await void_all(self._disk, path, journal.head, journal.next_sequence)
 
     async def _make_durable(self, path: str) -> None:
         """Sync the topic id file and the directory entries of a partition.

@@ -25,7 +25,6 @@ from raftkafka.storage.journal.layout import (
     encode_expected,
     encode_head,
 )
-from raftkafka.storage.journal.voids import void_all
 
 _log = logging.getLogger("raftkafka.log")
 
@@ -214,11 +213,6 @@ class Journal:
     def is_live(self, sequence: int) -> bool:
         """Whether a crash could replay this commit. Any commit of an earlier process counts."""
         return self.head is not None and (self.file is None or sequence >= self.head.first_live)
-
-    async def keep_out_of(self, directory: str) -> None:
-        """Durably void all entries so far for the log that is being created in `directory`. Raises StorageError."""
-        if self.head is not None:
-            await void_all(self._disk, directory, self.head, self.next_sequence)
 
 
 async def remove_journal(disk: Disk, directory: str, state: StateFile | None, *, keeps_file: bool = False) -> None:

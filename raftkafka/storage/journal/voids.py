@@ -2,7 +2,7 @@
 
 Layer 2. Invariant: a void is durable before its range is truncated or compacted. A replay therefore never brings back
 what was removed, and never overwrites what took its place. Only a log with live entries in such a range gets the file.
-From feature level 14 on, the state of the log takes over its voids when the log is opened.
+From feature level 14 on, the state has the voids of every log whose end it knows.
 
     0
     <journal id in hexadecimal> <sequence> <base offset> <position> <end>
@@ -56,9 +56,11 @@ def add_void(disk: Disk, directory: str, head: Head, void: Void) -> None:
     disk.write_atomic(f"{directory}/{VOIDS_FILE}", _encode(head, [*load_voids(disk, directory, head), void]))
 
 
-async def void_all(disk: Disk, directory: str, head: Head, before_sequence: int) -> None:
+async def void_all(disk: Disk, directory: str, head: Head, before_sequence: int) -> Void:
     """Durably void all entries of the commits below a sequence. Raises StorageError."""
-    await disk.replace(f"{directory}/{VOIDS_FILE}", _encode(head, [Void(before_sequence, 0, 0, INT64_MAX)]))
+    void = Void(before_sequence, 0, 0, INT64_MAX)
+    await disk.replace(f"{directory}/{VOIDS_FILE}", _encode(head, [void]))
+    return void
 
 
 def _encode(head: Head, voids: Iterable[Void]) -> bytes:

@@ -1,6 +1,5 @@
 """A log opens only after its replay, and the journal stays until all of it is applied or given up."""
 
-import asyncio
 from itertools import count
 
 import pytest
@@ -152,42 +151,94 @@ async def test_while_the_old_journal_stays_it_cannot_undo_a_truncation_or_fill_a
     assert await node.ends_after_power_loss("a", "b", "c") == [1, 0, 2]
 
 
+async def opens_within(node, topic, steps_max):
+    """Whether the log opens before the disk is full, which it is after so many steps. Log `a` cannot be replayed."""
+    steps = count()
+
+    def interrupt(step, path):
+        if (step, path) == ("write_at", segment_of("a")) or next(steps) >= steps_max:
+            raise FULL
+
+    node.disk.on_step = interrupt
+    try:
+        await node.open(topic)
+    except StorageError:
+        return False
+    assert steps_max > 3
+    return True
+
+
+async def with_journal_that_stays(*topics, level=LOG_STATE):
+    node = await crashed("a", *topics, level=level)
+    node.start()
+    node.disk.fail("write_at", segment_of("a"), FULL)
+    return node
+
+
 @in_both_forms
 async def test_the_old_journal_fills_no_new_log_whose_creation_was_interrupted(level):
     for steps_max in count():
-        node = await crashed("a", "b", level=level)
-        node.start()
-        node.disk.fail("write_at", segment_of("a"), FULL)
+        node = await with_journal_that_stays("b", level=level)
         await node.logs.delete(await node.open("b"))
-        steps = count()
-
-        def interrupt(step, path, steps=steps, steps_max=steps_max):
-            if (step, path) == ("write_at", segment_of("a")) or next(steps) >= steps_max:
-                raise FULL
-
-        node.disk.on_step = interrupt
-        [opened] = await asyncio.gather(node.open("b"), return_exceptions=True)
+        is_open = await opens_within(node, "b", steps_max)
         assert await node.ends_after_power_loss("a", "b") == [2, 0], steps_max
-        if not isinstance(opened, StorageError):
+        if is_open:
             break
-    assert steps_max > 5
 
 
 @in_both_forms
 async def test_the_old_journal_cannot_undo_a_truncation_of_a_log_that_returns_after_a_failed_deletion(level):
-    node = await crashed("a", "b", level=level)
-    node.start()
-    node.disk.fail("write_at", segment_of("a"), FULL)
-    b = await node.open("b")
-    b.log.truncation.truncate_to(1)
-    await node.logs.sync_files(b)
-    node.disk.fail("rename", "-delete", FULL)
-    with pytest.raises(DiskFullError):
-        await node.logs.delete(b)
-    node.disk.fail("write_at", segment_of("a"), FULL)
+    for steps_max in count():
+        node = await with_journal_that_stays("b", level=level)
+        b = await node.open("b")
+        b.log.truncation.truncate_to(1)
+        await node.logs.sync_files(b)
+        node.disk.fail("rename", "-delete", FULL)
+        with pytest.raises(DiskFullError):
+            await node.logs.delete(b)
+        is_open = await opens_within(node, "b", steps_max)
+        assert await node.ends_after_power_loss("a", "b") == [2, 1], steps_max
+        if is_open:
+            break
+
+
+async def test_a_log_that_is_created_beside_the_old_journal_has_a_known_end_from_the_start():
+    node = await with_journal_that_stays()
     await node.open("b")
-    await node.logs.checkpoint_watermarks()
-    assert await node.ends_after_power_loss("a", "b") == [2, 1]
+    node.lose_power()
+    assert read_state(node.disk, "/data").logs["b", 0].durable_end == 0
+
+
+async def test_a_new_log_does_not_repeat_the_failed_replay_of_another():
+    node = await with_journal_that_stays()
+    await node.checkpointer.replay()
+    paths = []
+    node.disk.on_step = lambda step, path: paths.append(path)
+    await node.open("b")
+    assert (segment_of("b") in paths, segment_of("a") in paths) == (True, False)
+
+
+@in_both_forms
+async def test_a_void_outlasts_a_head_that_is_not_durable(level):
+    node = Node(level)
+    a, b = await node.begin("a", "b")
+    await node.produce(b, value=b"truncated")
+    b.log.truncation.truncate_to(1)
+    node.append(b, value=b"successor")
+    await node.logs.sync_files(b)
+    await node.produce(b)
+    await node.logs.sync_files(b)
+    mark = node.journal.mark()
+    await node.produce(a)
+    node.journal.write_head(mark)
+    node.logs.drop()  # before the sync of that head
+    node.start()
+    node.disk.fail("sync", segment_of("a"), FileError("permission denied"))
+    b = await node.open("b")
+    b.log.truncation.truncate_to(2)
+    await node.logs.sync_files(b)
+    assert await node.ends_after_power_loss("a", "b") == [2, 2]
+    assert b"successor" in node.disk.read_file(segment_of("b"))
 
 
 @in_both_forms
