@@ -135,9 +135,9 @@ def _resolve(python: Path, scratch: Path, lowest: dict[str, Version], tools: lis
     exact, wanted, pins = scratch / "floors.txt", scratch / "tools.txt", scratch / "pins.txt"
     exact.write_text("".join(f"{name}=={version}\n" for name, version in lowest.items()), encoding="utf-8")
     wanted.write_text("\n".join(tools), encoding="utf-8")
-    shutil.copy(LOCK, pins)  # uv prefers the pins in its output file
     uv = [sys.executable, "-m", "uv", "pip", "compile", "--quiet", "--python", python, "--output-file", pins, exact]
     step("resolving the floors, which must fit each other", *uv)
+    shutil.copy(LOCK, pins)  # uv prefers the pins in its output file
     # A Kafka client of the tests may ask for more than a floor. Users do not install it.
     step("resolving the tools of the tests", *uv, wanted, "--overrides", exact)
     return pins
