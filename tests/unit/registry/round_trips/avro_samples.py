@@ -175,6 +175,8 @@ class _Revealed:
         is_decimal = node.get("logicalType") == "decimal" and node.get("scale", 0) <= node["precision"]
         if is_decimal and node["type"] == "bytes":
             return self._wrapped("unscaled", "bytes")
+        if node.get("size") == 0:  # Avro allows it, and fastavro 1.15 does not
+            return {"type": "record", "name": node["name"], "fields": []}
         plain = {key: node[key] for key in node.keys() & {"type", "name", "size", "symbols"}}
         plain |= {key: self.of(node[key]) for key in node.keys() & {"items", "values"}}
         if "fields" in node:

@@ -154,7 +154,7 @@ class _Values:
             return
         for field in message.DESCRIPTOR.fields:
             is_too_deep = depth > 2 and field.message_type is not None
-            if field.is_required or (rng.random() < 0.7 and not is_too_deep):
+            if _has_label(field, "required") or (rng.random() < 0.7 and not is_too_deep):
                 self._set(message, field, depth + 1)
         for field in message.DESCRIPTOR.extensions:
             message.Extensions[field] = self._scalar(field)
@@ -190,7 +190,7 @@ class _Values:
                     held[chosen] = self._scalar(value)
                 elif chosen not in held:
                     self.fill(held.get_or_create(chosen), depth)
-        elif field.is_repeated:
+        elif _has_label(field, "repeated"):
             for _ in range(self._rng.randint(1, 2)):
                 if field.message_type is None:
                     held.append(self._scalar(field))
@@ -217,3 +217,10 @@ class _Values:
                 is_unknown = not field.enum_type.is_closed and rng.random() < unknown_share
                 return 99 if is_unknown else rng.choice(field.enum_type.values).number
         return integer(rng, *RANGES[field.cpp_type])
+
+
+def _has_label(field, label: str) -> bool:
+    """Old releases of the library have only `label`, and new ones only the properties."""
+    if hasattr(field, f"is_{label}"):
+        return getattr(field, f"is_{label}")
+    return field.label == getattr(field, f"LABEL_{label.upper()}")
