@@ -154,7 +154,7 @@ class Jobs(Feature):
         """Retention and DeleteRecords both raise the log start of a replica."""
 
         def make(original: Any) -> Any:
-            def advance_log_start(cleanup: LogCleanup, offset: int) -> bool:
+            def move_start(cleanup: LogCleanup, offset: int) -> bool:
                 if has_moved := original(cleanup, offset):
                     for each in [each for node in self.world.nodes.values() for each in node.partitions()]:
                         if each.topic == TOPIC and each.log.cleanup is cleanup:
@@ -163,9 +163,9 @@ class Jobs(Feature):
                             self.queue.tell(f"a replica of {index} starts at {start}")
                 return has_moved
 
-            return advance_log_start
+            return move_start
 
-        with replaced_on({each.host for each in self.world.nodes.values()}, LogCleanup, "advance_log_start", make):
+        with replaced_on({each.host for each in self.world.nodes.values()}, LogCleanup, "_move_start", make):
             yield
 
 
