@@ -156,6 +156,13 @@ def test_a_second_handler_starts(
     assert story.found() == found
 
 
+@pytest.mark.parametrize(("at", "offset", "is_wrong"), [(5.9, 1, True), (6.0, 1, False), (6.0, 0, True)])
+def test_after_five_hold_times_another_job_may_start(story: Story, at: float, offset: int, is_wrong: bool) -> None:
+    story.begins(story.ann, 1.0, 0).ended_at = 10.0
+    story.begins(story.ann, at, offset)
+    assert ("J4" in story.found()) == is_wrong
+
+
 @pytest.mark.parametrize(
     ("kinds", "found"), [([], {"J5"}), ([A.RELEASE], {"J5"}), ([A.START, A.RETURN], {"J5"}), ([A.START], set())]
 )

@@ -11,12 +11,15 @@ from raftkafka.model.api.share_fetch import AcknowledgeType
 from tests.simulation.jobs.evidence import JobEvidence
 from tests.simulation.jobs.history import JobHistory, Kind, Place
 from tests.simulation.jobs.periods import overlaps, united
+from tests.simulation.jobs.worker import HOLD_S
 from tests.simulation.shares import checks as shares
 from tests.simulation.shares.checks import SHOWN_MAX, time_of
 
 A = AcknowledgeType
 IDLE_S: Final = 0.35
 """The bound of J1. A worker keeps a record that it has fetched ahead for up to 0.3 s."""
+DETACHED_S: Final = 5 * HOLD_S
+"""A handler that has run for so long no longer counts in J4."""
 ACCEPTED, LETTER, GIVEN_UP, EXPIRED = "accepted", "letter", "given_up", "expired"
 
 
@@ -71,11 +74,12 @@ def one_handler_each(of: JobEvidence) -> Iterator[str]:
         own = [each for each in of.history.attempts if each.life is life]
         for index, attempt in enumerate(own):
             others = [each for each in own[:index] if each.ended_at > attempt.began_at]
-            active = [each for each in others if each.cancelled_at > attempt.began_at]
+            busy = [each for each in others if attempt.began_at < each.began_at + DETACHED_S]
+            active = [each for each in busy if each.cancelled_at > attempt.began_at]
             what = f"{life.name} begins {attempt.place} at {time_of(attempt.began_at)}"
             if any(each.place == attempt.place for each in others):
                 yield f"{what}, which it is running already"
-            elif len(others) >= life.concurrency:
+            elif len(busy) >= life.concurrency:
                 yield f"{what}, although its {life.concurrency} handlers are busy"
             elif active and any(of.is_of_a_suspect(each) for each in (attempt, *active)):
                 yield f"{what}, so that a suspect does not run alone"
