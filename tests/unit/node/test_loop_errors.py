@@ -49,12 +49,12 @@ def test_every_error_reaches_the_node_and_a_repeated_one_is_logged_once(caplog):
 
 @pytest.fixture
 def server(tmp_path):
-    """Its port, the context of a client, and an event that is set once it has answered a TLS handshake."""
+    """Its port, the context of a client, its thread, and a barrier before and after its answer to a TLS handshake."""
     own = certify("server")
     (tmp_path / "server.pem").write_bytes(own.key_pem + own.pem)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(tmp_path / "server.pem")
-    has_answered = threading.Event()
+    barrier = threading.Barrier(2, timeout=60)
 
     def serve():
         incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
@@ -62,19 +62,20 @@ def server(tmp_path):
             incoming.write(connection.recv(1 << 16))
             with contextlib.suppress(ssl.SSLWantReadError):
                 context.wrap_bio(incoming, outgoing, server_side=True).do_handshake()
+            barrier.wait()
             connection.sendall(outgoing.read())
-            has_answered.set()
+            barrier.wait()
             connection.recv(1 << 16)
 
     with socket.create_server(("127.0.0.1", 0)) as listening:
         thread = threading.Thread(target=serve, daemon=True)
         thread.start()
-        yield listening.getsockname()[1], ssl.create_default_context(cadata=own.der), has_answered
+        yield listening.getsockname()[1], ssl.create_default_context(cadata=own.der), thread, barrier
         thread.join(60)
 
 
 def test_giving_up_a_tls_connection_in_the_turn_of_its_handshake_is_no_error(server, caplog):
-    port, context, has_answered = server
+    port, context, thread, barrier = server
 
     async def work():
         loop = asyncio.get_running_loop()
@@ -86,8 +87,10 @@ def test_giving_up_a_tls_connection_in_the_turn_of_its_handshake_is_no_error(ser
             for _ in range(3 if uvloop.__version__.startswith("0.20.") else 2):
                 await asyncio.sleep(0)
             connecting.cancel()
-            assert has_answered.wait(60)
+            barrier.wait()
+            barrier.wait()  # the answer has arrived, and the loop has not run since the cancellation
             await asyncio.wait([connecting])
+        await asyncio.to_thread(thread.join, 60)  # the transport closes only after its peer
 
     run(work, failures := [])
-    assert (failures, errors(caplog)) == ([], [])
+    assert (failures, errors(caplog), thread.is_alive()) == ([], [], False)
