@@ -96,7 +96,11 @@ async def test_a_key_set_as_windows_saves_it(with_file, encoding):
     assert await with_file(f"{OLD.decode()}\r\n".encode(encoding)).accepts(token("P-256"))
 
 
-@pytest.mark.parametrize("content", [b"", b"[]", b'{"keys": 1}', b"[" * 100_000, b" " * KEYS_MAX_BYTES + OLD], ids=len)
+@pytest.mark.parametrize(
+    "content",
+    [b"", b"[]", b'{"keys": 1}', b"[" * 100_000, b" " * KEYS_MAX_BYTES + OLD],
+    ids=["empty", "a list", "keys is no list", "too deep", "too large"],
+)
 async def test_a_file_that_is_no_key_set_is_logged(with_file, caplog, content):
     assert not await with_file(content).accepts(token("P-256"))
     assert "the keys cannot be read" in caplog.text
