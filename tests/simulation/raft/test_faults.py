@@ -10,6 +10,7 @@ from random import Random
 import pytest
 
 from raftkafka.adapters.raft.consensus import RaftConsensus
+from raftkafka.adapters.raft.network import PEER_DIAL_WAIT_S, REDIALS
 from raftkafka.model.errors import ApiError
 from raftkafka.model.ids import NodeId
 from raftkafka.ports.consensus import NotLeaderError, OutcomeUnknownError, RaftVoter
@@ -17,6 +18,9 @@ from tests.simulation.raft.world import World
 
 FAULTS_S = 12.0
 QUIET_S = 6.0
+SEARCH_S = (2 + 3) * (2 * PEER_DIAL_WAIT_S + REDIALS.max_s)
+"""The longest search for a leader that has moved. The voter with the lower id pauses before each address: it tries two
+to reach any peer, and three once that peer's hint has added the leader's present address."""
 FIRST_SEED = int(os.environ.get("RAFTKAFKA_RAFT_FIRST_SEED", "0"))
 SEEDS = int(os.environ.get("RAFTKAFKA_RAFT_SEEDS", "20"))
 """`make sim-raft SEEDS=n` runs more."""
@@ -170,9 +174,12 @@ async def renew_settings(world: World) -> None:
 async def find_lost_observers(world: World, leader: RaftConsensus) -> None:
     """No node dials an observer, so it needs new settings when all voters have moved. A voter never needs them."""
     votes = {state.node_id for state in leader.voters()}
-    lost = [node.node_id for node in world.up() if node.consensus and node.consensus.waiting_for is not None]
-    assert not votes.intersection(lost), f"seed {world.seed}: voters without a leader: {lost}"
-    for node_id in lost:
+
+    def lost() -> list[int]:
+        return [node.node_id for node in world.up() if node.consensus and node.consensus.waiting_for is not None]
+
+    await world.until(lambda: votes.isdisjoint(lost()), timeout_s=SEARCH_S - QUIET_S, what="all voters know a leader")
+    for node_id in lost():
         world.kill(node_id)
         world.rewrite_settings(node_id)
         await world.boot(node_id)
