@@ -4,7 +4,7 @@ Layer 2. Invariants:
 - A directory belongs to one broker of one cluster, and one process uses it.
 - A partition directory carries its topic id, so a recreated topic never uses the log of the old one (KIP-516).
 - The state lists every log that may hold acknowledged records. A log is listed only after its directory is durable, and
-  its removal from the list is durable before its files go. So a crash never makes a new or a deleted log look lost.
+  its removal from the list is durable before its records go. So a crash never makes a new or a deleted log look lost.
 
 A partition directory may be a symbolic link to another file system. A dangling link counts as a missing log.
 """
@@ -359,9 +359,14 @@ class LogDirectory:
 
     async def void_leftover(self, topic: str, topic_partition: TopicIdPartition, journal: Journal) -> None:
         """Keep the journal out of a directory that `create` would reuse, before the state forgets the voids of its log."""
-        path = self.log_path(topic, topic_partition.partition)
-        if journal.head is not None and folders.read_topic_id(self._disk, path) == topic_partition.topic_id:
-            await void_all(self._disk, path, journal.head, journal.next_sequence)
+        disk, name = self._disk, (topic, topic_partition.partition)
+        path = self.log_path(*name)
+        if name in self.state.logs:
+            # A deletion may have failed at a sync. A power loss would then bring back the name or the topic id.
+            for each in filter(disk.exists, (self.path, path)):
+                await disk.sync_names(each)
+        if journal.head is not None and folders.read_topic_id(disk, path) == topic_partition.topic_id:
+            await void_all(disk, path, journal.head, journal.next_sequence)
 
     async def _make_durable(self, path: str) -> None:
         """Sync the topic id file and the directory entries of a partition.
@@ -389,13 +394,14 @@ class LogDirectory:
         except FileError:
             target = path
         await self._disk.sync_names(self.path)
+        if target == path and self._disk.exists(real_path := self._disk.real_path(path)):
+            # It is removed in place. Without its topic id and its state, what a crash leaves of it is no log. The id
+            # goes first: a start restores it from the state, but would replay the journal into a log without voids.
+            self._disk.remove(f"{real_path}/{PARTITION_METADATA_FILE}")
+            await self._disk.sync_names(real_path)
         self._strike(path)
         with suppress(DiskFullError):  # the deletion makes room
             await self.state.sync()
-        if target == path and self._disk.exists(real_path := self._disk.real_path(path)):
-            # It is removed in place. Without its topic id, what a crash leaves of it is no log.
-            self._disk.remove(f"{real_path}/{PARTITION_METADATA_FILE}")
-            await self._disk.sync_names(real_path)
         return target
 
     def finish_deletions(self) -> None:

@@ -1,5 +1,6 @@
 """A log opens only after its replay, and the journal stays until all of it is applied or given up."""
 
+from contextlib import suppress
 from itertools import count
 
 import pytest
@@ -200,6 +201,50 @@ async def test_the_old_journal_cannot_undo_a_truncation_of_a_log_that_returns_af
         assert await node.ends_after_power_loss("a", "b") == [2, 1], steps_max
         if is_open:
             break
+
+
+async def with_replaced_record(level):
+    """The journal has a record of `b` that was truncated, and lacks its successor."""
+    node = Node(level)
+    [b] = await node.begin("b")
+    await node.produce(b, value=b"truncated")
+    b.log.truncation.truncate_to(1)
+    node.append(b, value=b"successor")
+    await node.logs.sync_files(b)
+    await node.produce(b)
+    return node, b
+
+
+async def ends_within(node, work, steps_max, *, in_place):
+    """Whether the work ends before the disk is full, which it is after so many steps."""
+    steps = count()
+
+    def interrupt(step, path):
+        if in_place and step == "rename" and path.endswith("-delete"):
+            raise FileError("a mount point cannot be renamed")
+        if next(steps) >= steps_max:
+            raise FULL
+
+    node.disk.on_step = interrupt
+    with suppress(StorageError):
+        await work
+    return next(steps) <= steps_max
+
+
+@in_both_forms
+@pytest.mark.parametrize("in_place", [False, True], ids=["renamed", "in place"])
+async def test_an_interrupted_deletion_and_return_leave_the_log_as_it_was_or_empty(level, in_place):
+    ends = set()
+    for deletion_steps in count():
+        for creation_steps in range(8):  # until the state has forgotten the old log
+            node, b = await with_replaced_record(level)
+            is_deleted = await ends_within(node, node.logs.delete(b), deletion_steps, in_place=in_place)
+            await ends_within(node, node.open("b"), creation_steps, in_place=in_place)
+            ends.update(await node.ends_after_power_loss("b"))
+            assert b"truncated" not in node.disk.read_file(segment_of("b")), (deletion_steps, creation_steps)
+        if is_deleted:
+            break
+    assert ends == {3, 0}
 
 
 async def test_a_log_that_is_created_beside_the_old_journal_has_a_known_end_from_the_start():
