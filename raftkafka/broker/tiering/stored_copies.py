@@ -66,9 +66,13 @@ async def search(partition: Partition, objects: Objects, start: Offset, end: Off
 
 
 async def _listed(objects: Objects, name: str, start: Offset, end: Offset) -> list[Entry]:
-    """The entries of a manifest or a page that overlap the offsets."""
+    """The entries of a manifest or a page that overlap the offsets. The first has `start`."""
     listing = await objects.get(name, formats.decode_manifest)
-    return [each for each in formats.after(listing.entries, start) if each.start < end]
+    entries = [each for each in formats.after(listing.entries, start) if each.start < end]
+    if not entries or entries[0].start > start:
+        # The object is whole, so this is no loss that a repair could mend.
+        raise StoreError(f"the object {objects.store.describe(name)} lacks offset {start}, which counts as uploaded")
+    return entries
 
 
 async def _failure_of(objects: Objects, directory: str, segment: Entry, start: Offset) -> StoreError | None:

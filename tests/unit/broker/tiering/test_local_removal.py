@@ -154,6 +154,28 @@ async def test_a_loss_is_reported_with_a_remedy_for_a_follower_and_ends_with_the
     assert (follower.removal.is_failing(tier), causes()) == (False, "")
 
 
+async def test_records_after_the_end_of_the_manifest_stay_even_if_the_head_claims_them(follower):
+    tier = follower.tier
+    tier.append(1)
+    tier.roll()
+    tier.head = replace(tier.head, end=4)
+    assert await follower.ask(4) == 3
+    await asyncio.sleep(GRACE_S)
+    assert ("lacks offset 3" in causes(), follower.losses) == (True, [])
+
+
+async def test_records_before_the_start_of_the_manifest_stay_even_if_the_head_claims_them(follower):
+    tier = follower.tier
+    tier.head = replace(tier.head, start=1)
+    tier.append(1)
+    tier.roll()
+    await tier.upload()
+    tier.head = replace(tier.head, start=0)
+    assert await follower.ask(4) == 0
+    await asyncio.sleep(GRACE_S)
+    assert ("lacks offset 0" in causes(), follower.losses) == (True, [])
+
+
 async def test_replicas_are_served_in_the_order_of_their_requests_and_a_bug_costs_only_its_own(
     follower, failed_tasks, monkeypatch
 ):
