@@ -66,9 +66,15 @@ def replay_into_a_new_topic() -> Bug:
     return _replaced(directory_opener, "read_journal", by_name)
 
 
-def replay_into_a_new_replica() -> Bug:
-    """A partition that returns to the node gets its log while entries of the old log are live."""
-    return _skipped(JournalCheckpointer, "may_name")
+@contextmanager
+def replay_into_a_new_replica() -> Iterator[None]:
+    """A partition that returns to the node gets its log without a checkpoint or a void for the old log's entries."""
+
+    async def unnoted(self: JournalCheckpointer, partition: Any) -> None:
+        await self._writer.forget(partition)
+
+    with _skipped(JournalCheckpointer, "may_name"), _replaced(JournalCheckpointer, "before_removal", lambda _: unnoted):
+        yield
 
 
 def replay_released_commits() -> Bug:
@@ -142,7 +148,10 @@ def stall_writes_for_a_checkpoint() -> Iterator[None]:
 
 
 def skip_the_replay_on_a_full_disk() -> Bug:
-    """A log opens with as much as the disk had space for, and the journal is removed."""
+    """A log opens with as much as the disk had space for, and the journal is removed.
+
+    The log's state has its durable end, so the loss shows as damage on a sound disk.
+    """
 
     def skipping(original: Any) -> Any:
         async def replaying(*given: Any) -> int:
@@ -172,7 +181,7 @@ HUNTS = Hunts(
     Hunt(take_damage_for_a_torn_tail, "W3", ("power", "bit_flip")),
     Hunt(retry_a_failed_sync, "W1", ("power", "failing_sync")),
     Hunt(stall_writes_for_a_checkpoint, "W4"),
-    Hunt(skip_the_replay_on_a_full_disk, "W1", ("power", "disk_full")),
+    Hunt(skip_the_replay_on_a_full_disk, "W3", ("power", "disk_full")),
     Hunt(release_before_the_segments_are_synced, "W1"),
     seeds_max=1_000,
 )
