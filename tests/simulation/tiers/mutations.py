@@ -93,8 +93,13 @@ def start_without_producers() -> Bug:
 
 
 def lose_producers_with_their_segments() -> Bug:
-    """Local retention does not see to a snapshot at the new start."""
-    return _replaced(LogCleanup, "_keep_producers", lambda original: lambda self, leaving: None)
+    """Local retention removes the snapshot at the new start, if records follow it."""
+
+    def losing(self: LogCleanup, leaving: Any) -> None:
+        if leaving.next_offset < self._state.log_end_offset:
+            self._producers.drop_below(leaving.next_offset + 1)
+
+    return _replaced(LogCleanup, "_keep_producers", lambda _: losing)
 
 
 def take_a_failure_for_a_gap() -> Bug:
