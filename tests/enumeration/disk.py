@@ -178,7 +178,7 @@ class WatchedDisk(ProcessDisk):
         self.check("write_atomic", path)
         parent, name = self.host.directory(posixpath.dirname(path)), posixpath.basename(path)
         self.host.reserve(data, path)
-        inode, old = Inode(), parent.entries.get(name)
+        inode, old = Inode(self.host.now_ms()), parent.entries.get(name)
         inode.content += data
         inode.durable += data
         parent.change({f"{name}.tmp": inode})

@@ -33,8 +33,8 @@ class Inode:
 
     __slots__ = ("content", "durable", "first", "has_lost_pages", "modified_ms", "pending")
 
-    def __init__(self) -> None:
-        self.modified_ms = 0
+    def __init__(self, modified_ms: int = 0) -> None:
+        self.modified_ms = modified_ms
         self.content = bytearray()
         self.durable = bytearray()
         self.first = 0
@@ -412,7 +412,7 @@ class ProcessDisk(SyncsThen):
         name = posixpath.basename(path)
         node, is_new = parent.entries.get(name), False
         if node is None and create:
-            node, is_new = Inode(), True
+            node, is_new = Inode(self.host.now_ms()), True
             parent.change({name: node})
         if not isinstance(node, Inode):
             raise FileError(f"cannot open {path}: no such file")
@@ -506,7 +506,7 @@ class ProcessDisk(SyncsThen):
         self.host.reserve(data, path)
         parent, name = self.host.directory(posixpath.dirname(path)), posixpath.basename(path)
         old = parent.entries.get(name)
-        inode = Inode()
+        inode = Inode(self.host.now_ms())
         inode.content += data
         inode.durable += data
         parent.change({name: inode})
