@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 from unittest.mock import patch
 
 from raftkafka.compiled import COMPILED
-from tests.simulation import loop
+from tests.simulation import loop, network
 from tests.simulation.disk import SimFile
 from tests.simulation.world import World
 
@@ -38,9 +38,10 @@ def both_ways(simulate: Callable[[], _Outcome]) -> _Outcome:
 
     Two things would interleave differently, and happen in neither run. Work does not pause, because the Python code has
     more places to pause. A paused node does not find all its connections readable at once, because the compiled code
-    serves those of producers in a callback of their own.
+    serves those of producers in a callback of their own. For the same reason, a heartbeat that reports a failed write may
+    leave before that write's response, so each connection has its own delays.
     """
-    with patch.multiple(loop, LOOK_S=0.0, RESUMES_AT_ONCE=False):
+    with patch.multiple(loop, LOOK_S=0.0, RESUMES_AT_ONCE=False), patch.object(network, "SHARES_RANDOM", False):
         with _recording() as compiled:
             outcome = simulate()
         with _recording() as python, in_python():

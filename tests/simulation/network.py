@@ -20,6 +20,8 @@ WINDOW_BYTES = 256 << 10
 CLIENTS = "clients"
 HIGH_WATER_BYTES = 64 << 10
 SYN_TIMEOUT_S = 60.0
+SHARES_RANDOM = True
+"""If false, each end draws its own delays and splits, so the order of one moment's writes to several does not matter."""
 
 
 class SimTransport(asyncio.Transport):
@@ -30,6 +32,7 @@ class SimTransport(asyncio.Transport):
         self.network = network
         self.number, self.own, self.other = number, own, other
         self.context = context
+        self.random = network.random if SHARES_RANDOM else Random(network.random.getrandbits(64))
         owner = context.get(OWNER)
         assert owner is not None
         self.owner: Incarnation = owner
@@ -229,9 +232,9 @@ class SimNetwork:
         if far.inbox:
             far._deliver()
 
-    def latency(self, own: str, other: str) -> float:
+    def latency(self, own: str, other: str, random: Random | None = None) -> float:
         extra = self.extra_delay_s.get((own, other), 0.0) if self.extra_delay_s else 0.0
-        return self.delay_s + extra + self.jitter_s * self.random.random()
+        return self.delay_s + extra + self.jitter_s * (random or self.random).random()
 
     # Bytes
 
@@ -242,8 +245,8 @@ class SimNetwork:
             if len(data) > end.window:
                 end.unsent.appendleft(data[end.window :])
                 data = data[: end.window]
-            elif len(data) > 1 and self.piece_chance and self.random.random() < self.piece_chance:
-                at = self.random.randrange(1, len(data))
+            elif len(data) > 1 and self.piece_chance and end.random.random() < self.piece_chance:
+                at = end.random.randrange(1, len(data))
                 end.unsent.appendleft(data[at:])
                 data = data[:at]
             end.unsent_bytes -= len(data)
@@ -260,7 +263,7 @@ class SimNetwork:
         if way in self.cut or self.down.get(end.other):
             end.held.append(data)
             return
-        at = max(self.loop.now + self.latency(*way), end.arrives_at + 1e-7)
+        at = max(self.loop.now + self.latency(*way, end.random), end.arrives_at + 1e-7)
         if self.bytes_per_s and data and way in self.bytes_per_s:
             at += len(data) / self.bytes_per_s[way]
         end.arrives_at = at
