@@ -29,6 +29,8 @@ _BOTH: Final = {
     "offsets.topic.num.partitions": "1",
     "transaction.state.log.num.partitions": "1",
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "200",
+    # Each broker would remove the empty groups without offsets at another moment.
+    "offsets.retention.check.interval.ms": "86400000",
     "max.incremental.fetch.session.cache.slots": "100000",
     # Unlike `uniform`, `range` has only one right result.
     "group.consumer.assignors": "range,uniform",
