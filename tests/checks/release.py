@@ -46,7 +46,7 @@ def _client_tests(name: str, files: str, jars: str = "") -> Part:
 PARTS = with_pytest(
     [
         Part("unit", tests="unit"),
-        Part("integration-1", tests="integration/test_[ab]*.py"),
+        Part("integration-1", tests="integration/test_[ab]*.py", needs=".tools/stores"),
         Part("integration-2", tests="integration/test_[c-f]*.py"),
         Part("integration-3", tests="integration/test_[g-q]*.py"),
         Part("integration-4", tests="integration/test_[rs]*.py"),
