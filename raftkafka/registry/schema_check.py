@@ -102,7 +102,8 @@ class SourceSchemas:
         if self._malformed:
             skipped = f"the registry skips {self._malformed} malformed record(s) of the source's registry"
             remarks.append(f"{skipped}, first at {self._first_malformed}")
-        named = self._unparsed[: most - len(remarks) - 1]
+        newest_first = sorted(self._unparsed, key=lambda each: each[0].id, reverse=True)  # parses end in any order
+        named = newest_first[: most - len(remarks) - 1]
         if len(named) < len(self._unparsed):
             remarks.append(f"{len(self._unparsed) - len(named)} older schemas cannot be parsed here either")
         return remarks + [_sentence(*each) for each in named]

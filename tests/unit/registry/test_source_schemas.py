@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 
 import pytest
@@ -71,3 +72,18 @@ def test_keys_and_values_count_towards_the_memory_and_tombstones_do_not(monkeypa
     with pytest.raises(ApiError) as refused:
         check.add(2, None, b"")
     assert refused.value.code is ErrorCode.RECORD_LIST_TOO_LARGE
+
+
+async def test_the_newest_schemas_are_named_first_even_if_they_take_longest(sandbox, monkeypatch):
+    older_is_parsed, run = asyncio.Event(), sandbox.run
+
+    async def slowly(task, source, *arguments):
+        if source.text == "new!":
+            await older_is_parsed.wait()
+            await asyncio.sleep(0.01)
+        older_is_parsed.set()
+        return await run(task, source, *arguments)
+
+    monkeypatch.setattr(sandbox, "run", slowly)
+    found = await findings({"schema": "old!"}, {"schema": "new!"})
+    assert [each.rpartition(" ")[2] for each in found] == ["new!", "old!"]
