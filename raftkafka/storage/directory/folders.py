@@ -1,7 +1,8 @@
 """The directory of one partition: its name, its topic id, and how it is set aside or removed. Layer 2.
 
 Some directories cannot be renamed: a mount point, or one in a lower layer of a container's image. Their files are then
-moved or removed one by one.
+moved or removed one by one. The segments go before the voids, because the state may still list the log after a crash,
+and a start would then replay truncated records into it.
 """
 
 from __future__ import annotations
@@ -14,10 +15,12 @@ from typing import Final
 
 from raftkafka.model.errors import FileError
 from raftkafka.model.ids import TopicId
+from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
 from raftkafka.storage.directory.identity import properties
 from raftkafka.storage.directory.state import LogName
 from raftkafka.storage.directory.topic_ids import decode_topic_id, encode_topic_id
+from raftkafka.storage.journal.voids import VOIDS_FILE
 
 PARTITION_METADATA_FILE: Final = "partition.metadata"
 DELETE_SUFFIX: Final = "-delete"
@@ -96,7 +99,7 @@ def _move_files(disk: Disk, path: str, target: str) -> None:
     disk.make_dir(target)
     try:
         disk.sync_dir(path.rpartition("/")[0])
-        for name in names:
+        for name in names:  # sorted, so the segments come first
             disk.rename(f"{path}/{name}", f"{target}/{name}")
         disk.sync_dir(target)
     finally:
@@ -109,6 +112,8 @@ def remove(disk: Disk, path: str) -> None:
     """Remove a partition's directory. For a symbolic link, remove both the link and its target. May pause."""
     target = disk.real_path(path)
     if target == path or disk.exists(f"{target}/{PARTITION_METADATA_FILE}"):
+        if log_name(path) is not None and disk.exists(f"{target}/{VOIDS_FILE}"):
+            _remove_segments(disk, target)
         try:
             disk.remove_tree(target)
         except FileError:
@@ -120,6 +125,13 @@ def remove(disk: Disk, path: str) -> None:
                 raise
     if target != path:
         disk.remove(path)
+
+
+def _remove_segments(disk: Disk, path: str) -> None:
+    """Remove the files that are named by an offset. `remove_tree` keeps no order."""
+    for name in sliced(_names(disk, path)):
+        if name[0].isdigit():
+            disk.remove(f"{path}/{name}")
 
 
 def _names(disk: Disk, path: str) -> list[str]:

@@ -5,6 +5,7 @@ Layer 2. Invariants:
 - A partition directory carries its topic id, so a recreated topic never uses the log of the old one (KIP-516).
 - The state lists every log that may hold acknowledged records. A log is listed only after its directory is durable, and
   its removal from the list is durable before its records go. So a crash never makes a new or a deleted log look lost.
+  Only a full disk can keep a deleted log in the list, because it is the deletion that makes room.
 
 A partition directory may be a symbolic link to another file system. A dangling link counts as a missing log.
 """
@@ -361,7 +362,7 @@ class LogDirectory:
         """Keep the journal out of a directory that `create` would reuse, before the state forgets the voids of its log."""
         disk, name = self._disk, (topic, topic_partition.partition)
         path = self.log_path(*name)
-        if name in self.state.logs:
+        if name in self.state.logs and self.state.logs[name].topic_id in (None, topic_partition.topic_id):
             # A deletion may have failed at a sync. A power loss would then bring back the name or the topic id.
             for each in filter(disk.exists, (self.path, path)):
                 await disk.sync_names(each)

@@ -2,18 +2,23 @@
 
 from contextlib import suppress
 from itertools import count
+from random import Random
 
 import pytest
 
 from raftkafka.broker.logs import journal_checkpointer
 from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.metadata.image import Topic
 from raftkafka.model.errors import DiskFullError, FileError, StorageError, SyncFailedError
 from raftkafka.model.features import LOG_STATE
+from raftkafka.model.ids import TopicIdPartition
+from raftkafka.storage.directory import folders
 from raftkafka.storage.directory.state_format import read_state
 from raftkafka.storage.journal.layout import PAGE_BYTES
 from tests.unit.broker.logs.journaled_node import (
     FULL,
     JOURNAL,
+    LED_HERE,
     Node,
     acknowledged,
     in_both_forms,
@@ -245,6 +250,73 @@ async def test_an_interrupted_deletion_and_return_leave_the_log_as_it_was_or_emp
         if is_deleted:
             break
     assert ends == {3, 0}
+
+
+class Killed(BaseException):
+    pass
+
+
+async def leaves_in_place_within(node, partition, steps_max, *, is_deleted):
+    """Whether the log is deleted or set aside before a kill after so many steps. Its directory cannot be renamed."""
+    disk, steps = node.disk, count()
+    remove_tree = disk.remove_tree
+
+    def remove_backwards(path):  # a file system lists in any order
+        for name in reversed(disk.list_dir(path)):
+            disk.remove(f"{path}/{name}")
+        remove_tree(path)
+
+    def interrupt(step, path):
+        if next(steps) >= steps_max:
+            raise Killed
+        if step == "rename" and path.endswith(("-delete", "-stray")):
+            raise FileError("a directory of a lower layer cannot be renamed")
+        if step in ("append", "write_atomic"):
+            raise FULL
+
+    disk.on_step, disk.remove_tree = interrupt, remove_backwards
+    with suppress(Killed):
+        if is_deleted:
+            await node.logs.delete(partition)
+        else:
+            folders.move_aside(disk, "/data/b-0")
+    node.logs.drop()
+    disk.fail()
+    disk.remove_tree = remove_tree
+    return next(steps) <= steps_max
+
+
+@in_both_forms
+@pytest.mark.parametrize("is_deleted", [True, False], ids=["deleted", "set aside"])
+async def test_a_log_that_leaves_a_full_disk_file_by_file_never_gets_a_truncated_record_back(level, is_deleted):
+    for steps_max in count():
+        for seed in range(4):
+            node, b = await with_replaced_record(level)
+            has_left = await leaves_in_place_within(node, b, steps_max, is_deleted=is_deleted)
+            if seed:
+                node.disk.crash(Random(seed))
+            node.start()
+            assert (await node.open("b")).log.log_end_offset in (0, 3), (steps_max, seed)
+            assert b"truncated" not in node.disk.read_file(segment_of("b")), (steps_max, seed)
+        if has_left:
+            break
+
+
+@in_both_forms
+async def test_a_new_topic_opens_although_the_directory_of_its_predecessor_cannot_be_synced(level):
+    node = await crashed("b", level=level)
+    node.disk.write_atomic("/data/b-0/old", b"")
+
+    def deny(step, path):
+        is_within = path.startswith("/data/b-0/") or (path == "/data/b-0" and step.startswith("sync"))
+        if is_within and node.disk.exists("/data/b-0/old"):
+            raise FileError("permission denied")
+
+    node.disk.on_step = deny
+    node.start()
+    key = TopicIdPartition(b"another topic id", 0)
+    partition = await node.logs.open(key, Topic(name="b", topic_id=key.topic_id, configs={}, partitions=(LED_HERE,)))
+    assert (partition.offline, partition.log.log_end_offset) == (None, 0)
 
 
 async def test_a_log_that_is_created_beside_the_old_journal_has_a_known_end_from_the_start():
