@@ -21,6 +21,7 @@ from raftkafka.storage.directory.identity import properties
 from raftkafka.storage.directory.state import LogName
 from raftkafka.storage.directory.topic_ids import decode_topic_id, encode_topic_id
 from raftkafka.storage.journal.voids import VOIDS_FILE
+from raftkafka.storage.segment.segment import LOG_SUFFIX
 
 PARTITION_METADATA_FILE: Final = "partition.metadata"
 DELETE_SUFFIX: Final = "-delete"
@@ -113,7 +114,7 @@ def remove(disk: Disk, path: str) -> None:
     target = disk.real_path(path)
     if target == path or disk.exists(f"{target}/{PARTITION_METADATA_FILE}"):
         if log_name(path) is not None and disk.exists(f"{target}/{VOIDS_FILE}"):
-            _remove_segments(disk, target)
+            _remove_segments(disk, target)  # `remove_tree` keeps no order
         try:
             disk.remove_tree(target)
         except FileError:
@@ -128,10 +129,15 @@ def remove(disk: Disk, path: str) -> None:
 
 
 def _remove_segments(disk: Disk, path: str) -> None:
-    """Remove the files that are named by an offset. `remove_tree` keeps no order."""
+    """Durably remove the segments, and free as much other space as possible. Raises FileError if a segment stays."""
     for name in sliced(_names(disk, path)):
-        if name[0].isdigit():
-            disk.remove(f"{path}/{name}")
+        if name != VOIDS_FILE:
+            with suppress(FileError):
+                disk.remove(f"{path}/{name}")
+    for name in _names(disk, path):
+        if name.endswith(LOG_SUFFIX):
+            disk.remove(f"{path}/{name}")  # the error says why it has stayed
+    disk.sync_dir(path)
 
 
 def _names(disk: Disk, path: str) -> list[str]:

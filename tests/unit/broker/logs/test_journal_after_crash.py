@@ -302,6 +302,20 @@ async def test_a_log_that_leaves_a_full_disk_file_by_file_never_gets_a_truncated
             break
 
 
+@pytest.mark.parametrize(
+    ("stuck", "left"), [("0.index", ["0.index"]), ("0.log", ["0.log", "journal-voids"])], ids=["an index", "a segment"]
+)
+async def test_a_file_that_cannot_be_removed_in_place_keeps_only_the_voids_that_it_needs(stuck, left):
+    disk = Node().disk
+    disk.make_dir("/data/b-0")
+    for name in ("0.index", "0.log", "5.log", "journal-voids", "leader-epoch-checkpoint"):
+        disk.write_atomic(f"/data/b-0/{name}", b"")
+    disk.fail("remove", stuck, FileError("permission denied"))
+    with pytest.raises(FileError, match="permission denied"):
+        folders.remove(disk, "/data/b-0")
+    assert disk.list_dir("/data/b-0") == left
+
+
 @in_both_forms
 async def test_a_new_topic_opens_although_the_directory_of_its_predecessor_cannot_be_synced(level):
     node = await crashed("b", level=level)
