@@ -9,6 +9,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
+from functools import cache
 from struct import Struct
 from typing import Any, Final
 
@@ -49,6 +50,8 @@ ONE_TOPIC: Final = "ledger"
 """The only topic of transactional producers, so earlier versions of Produce need no lookup of topic names."""
 _HEAD: Final = Struct(">ihhih")
 _LEADER_TAGS: Final = {PRODUCE: 0, FETCH: 1}
+# Deriving a codec compiles a function, which costs far more than a request.
+_reader_of, _writer_of = cache(reader_of), cache(writer_of)
 
 _OFFSETS: Final = Structure(
     dict,
@@ -130,7 +133,7 @@ class _Session:
             _fetch(out, request)
         else:
             told = _ASKED.get(type(request), lambda request, names: request)(request, self._names)
-            writer_of(APIS[key].request, Form(version=version, flexible=True))(out, told)
+            _writer_of(APIS[key].request, Form(version=version, flexible=True))(out, told)
         if expect_answer:
             self._expected.append((correlation_id, request))
         name = client_id.encode()
@@ -169,8 +172,8 @@ class _Session:
         if isinstance(request, Fetch):
             return _fetched(given)
         if isinstance(request, ListOffsets):
-            return _listed(reader_of(_OFFSETS, form)(given), request, self._names)
-        told = reader_of(APIS[request.api_key].response, form)(given)
+            return _listed(_reader_of(_OFFSETS, form)(given), request, self._names)
+        told = _reader_of(APIS[request.api_key].response, form)(given)
         if isinstance(request, Metadata):
             self._names.update({each.topic_id: each.name for each in told.topics if each.topic_id != NO_TOPIC_ID})
         elif isinstance(request, FindCoordinator):
