@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection
 
 from raftkafka.adapters.raft import journal_records
 from raftkafka.adapters.raft.directory import FILE_NAME
@@ -31,8 +31,10 @@ def has_entry(directory: Directory | None, entry: Entry) -> bool:
     return any(payload in each for each in _synced(directory, ".seg"))
 
 
-def has_records(disk: SimDisk, partition: ClientPartition, values: Iterable[bytes]) -> bool:
+def has_records(disk: SimDisk, partition: ClientPartition, values: Collection[bytes]) -> bool:
     """Whether the partition's segments contain all these values, which are unique and not compressed."""
+    if not values:  # as for most partitions that move; reading the journal is slow
+        return True
     log = f"{DATA}/{partition[0]}-{partition[1]}/"
     segments = b"".join(content for path, content in durable_segments(disk).items() if path.startswith(log))
     return all(contains(segments, value) for value in values)
