@@ -14,6 +14,7 @@ applied it.
 from __future__ import annotations
 
 import asyncio
+from math import inf
 from random import Random
 from typing import Any, Final
 
@@ -64,6 +65,7 @@ class Consumer(Member):
         self.assignor = random.choice([None, None, "uniform", "range"])
         self.refusal: ErrorCode | None = None
         self.has_left = False
+        self.first_beat_at = inf
         self.reserves = True
         """Whether the partitions still count as held after a static member has left."""
         self._interval_s = 1.5
@@ -99,6 +101,7 @@ class Consumer(Member):
         """Return whether the heartbeat succeeded."""
         await self.link.find()
         asked_at, epoch, changed = self.group.now, self.epoch if self.stint else JOIN_EPOCH, self._changed_fields()
+        self.first_beat_at = min(self.first_beat_at, asked_at)
         request = ConsumerGroupHeartbeat(
             group_id=self.group.group_id, member_id=self.member_id, member_epoch=epoch, **changed
         )

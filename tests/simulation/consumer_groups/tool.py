@@ -19,6 +19,8 @@ from tests.simulation.consumer_groups.offsets import read_offsets
 SETTLE_S: Final = 20.0
 """G4: time for a stalled member to return, and for a session and two rebalance timeouts in a row."""
 LOOK_S: Final = 0.25
+ARRIVAL_S: Final = 0.05
+"""Time for a connection and a request to reach the coordinator when nothing disturbs them."""
 
 
 class Tool:
@@ -57,9 +59,15 @@ class Tool:
         slot, topics = self.random.choice(slots), self.group.world.newest_image.topics
         member, owned = slot.member, [each.owned for each in self.deployment.members]
         assert isinstance(member, Consumer)
+        stint = member.stint
         member.leave()
         await self.group.world.until(lambda: slot.member is not member, timeout_s=SETTLE_S)
         if not await self._settles() or not member.has_left or (after := await self._describe()) is None:
+            return
+        # A search for the coordinator that asks a lost node can outlast the session.
+        successor = slot.member
+        if stint and isinstance(successor, Consumer) and successor.first_beat_at + ARRIVAL_S > stint.safe_until:
+            self.group.actions["static restarts after the session"] += 1
             return
         self.group.actions["static restarts at rest"] += 1
         is_same = owned == [each.owned for each in self.deployment.members] and after.group_epoch == before.group_epoch
