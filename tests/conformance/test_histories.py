@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from contextlib import closing
+
 import pytest
 
 from tests.conformance.apache_kafka import MISSING
-from tests.histories.brokers import THIS_CHECKOUT, Node, apache_kafka, connected
+from tests.histories.brokers import THIS_CHECKOUT, Node, apache_kafka, connected, directory_in_memory
 from tests.histories.judging import Judge, replayed
 from tests.histories.storing import stored
 
@@ -18,14 +20,16 @@ def with_rights(request):
 
 
 @pytest.fixture(scope="module")
-def apache(tmp_path_factory, with_rights):
-    with apache_kafka(tmp_path_factory.mktemp("apache") / "kafka", with_rights=with_rights) as address:
+def apache(with_rights):
+    with directory_in_memory() as directory, apache_kafka(directory / "kafka", with_rights=with_rights) as address:
         yield address
 
 
-async def test_random_histories_show_only_known_differences(apache, with_rights, tmp_path):
-    node = Node(tmp_path / "node", THIS_CHECKOUT, with_rights=with_rights)
-    try:
+async def test_random_histories_show_only_known_differences(apache, with_rights):
+    with (
+        directory_in_memory() as directory,
+        closing(Node(directory / "node", THIS_CHECKOUT, with_rights=with_rights)) as node,
+    ):
         async with (
             connected(node.address, is_kafka=False, with_rights=with_rights) as ours,
             connected(apache, is_kafka=True, with_rights=with_rights) as kafka,
@@ -33,8 +37,8 @@ async def test_random_histories_show_only_known_differences(apache, with_rights,
             judge = Judge(ours, kafka, is_repeatable=True)
             await judge.search(range(1, 31 if with_rights else 61))
         assert node.trouble() is None
-    finally:
-        node.close()
+    for kind, by_seed in judge.found.items():  # a difference that depends on timing may not show again
+        print(f"{kind}  (seed {min(by_seed)})\n{by_seed[min(by_seed)]}")
     seeds = {kind: sorted(each) for kind, each in judge.found.items()}
     assert not seeds, (
         f"to shrink one, run: python -m tests.histories{' --rights' * with_rights} --repeatable --count 1 --first SEED"

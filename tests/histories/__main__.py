@@ -8,14 +8,13 @@ import contextlib
 import re
 import signal
 import sys
-import tempfile
 import time
 from pathlib import Path
 
 import uvloop
 
 from tests.conformance.apache_kafka import MISSING
-from tests.histories.brokers import THIS_CHECKOUT, Node, apache_kafka, connected
+from tests.histories.brokers import THIS_CHECKOUT, Node, apache_kafka, connected, directory_in_memory
 from tests.histories.judging import AT_ONCE, Judge, replayed
 from tests.histories.link import Broker
 from tests.histories.playing import play
@@ -104,9 +103,7 @@ def main() -> int:
     arguments = _arguments()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the brokers are stopped
     with contextlib.ExitStack() as stack:
-        # Kafka always syncs its metadata log, which costs nothing in memory.
-        memory = "/dev/shm" if Path("/dev/shm").is_dir() else None
-        directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="histories-", dir=memory)))
+        directory = stack.enter_context(directory_in_memory())
         kafka, node = arguments.kafka, None
         more = {"allow.everyone.if.no.acl.found": "true"} if arguments.allow_everyone else {}
         if not kafka and not arguments.replay:

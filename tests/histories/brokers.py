@@ -7,6 +7,7 @@ import functools
 import secrets
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -79,6 +80,18 @@ _KAFKAS_WITH_RIGHTS: Final = {
     "listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config": "org.apache.kafka.common.security.scram."
     "ScramLoginModule required;",
 }
+
+
+@contextlib.contextmanager
+def directory_in_memory() -> Iterator[Path]:
+    """For the brokers' data. It is on the disk if the system has no /dev/shm.
+
+    A node may leave records that are not in the page cache to the next ShareFetch, so on a disk its responses depend on
+    what the kernel evicts. Kafka always syncs its metadata log, which costs nothing in memory.
+    """
+    memory = "/dev/shm" if Path("/dev/shm").is_dir() else None
+    with tempfile.TemporaryDirectory(prefix="histories-", dir=memory) as directory:
+        yield Path(directory)
 
 
 class Node:

@@ -5,15 +5,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import sys
-import tempfile
 from collections.abc import Callable, Mapping
-from pathlib import Path
 from typing import NamedTuple
 
 import uvloop
 
 from tests.conformance.apache_kafka import MISSING
-from tests.histories.brokers import THIS_CHECKOUT, Node, apache_kafka, connected
+from tests.histories.brokers import THIS_CHECKOUT, Node, apache_kafka, connected, directory_in_memory
 from tests.histories.client import Answer
 from tests.histories.judging import AT_ONCE, common_versions
 from tests.histories.playing import play
@@ -39,9 +37,9 @@ def recorded(histories: Histories, *, with_rights: bool = False, idle_s: float =
     if MISSING:
         sys.exit(f"the recording {MISSING}")
     with (
-        tempfile.TemporaryDirectory(prefix="histories-") as directory,
-        apache_kafka(Path(directory, "kafka"), with_rights=with_rights) as kafka,
-        contextlib.closing(Node(Path(directory, "raftkafka"), THIS_CHECKOUT, with_rights=with_rights)) as node,
+        directory_in_memory() as directory,
+        apache_kafka(directory / "kafka", with_rights=with_rights) as kafka,
+        contextlib.closing(Node(directory / "raftkafka", THIS_CHECKOUT, with_rights=with_rights)) as node,
     ):
         return uvloop.run(_play_all(histories, node.address, kafka, with_rights=with_rights, idle_s=idle_s))
 

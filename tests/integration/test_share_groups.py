@@ -15,7 +15,7 @@ from raftkafka.model import dead_letters
 from raftkafka.model.api.committed_offsets import OffsetFetch, OffsetFetchGroup
 from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeat
 from raftkafka.model.api.groups import DeleteGroups, ListGroups
-from raftkafka.model.api.share_fetch import RECORD_LIMIT, ShareFetch
+from raftkafka.model.api.share_fetch import RECORD_LIMIT, ShareFetch, SharePartitionRow
 from raftkafka.model.api.share_groups import (
     AlterShareGroupOffsets,
     DeleteShareGroupOffsets,
@@ -235,6 +235,19 @@ async def test_records_are_read_from_the_device_and_deleted_ones_are_skipped(que
     async with Admin(queue.cluster.bootstrap) as admin:
         await admin.delete_records({TopicPartition("jobs", 0): 3})
     assert (await a.fetch(), await offsets(a)) == ([(3, 3, 1)], [(3, 1)])
+
+
+async def test_a_failing_partition_delays_records_from_the_device_by_at_most_one_fetch(queue, monkeypatch):
+    await queue.put(numbered(3))
+    a = await queue.worker("a", EARLIEST)
+    monkeypatch.setattr(PlannedRead, "read_cached", lambda self, max_bytes, **_: None)
+    asked = tuple(SharePartitionRow(topic_id=a.topic_id, partition=each) for each in (0, 7))
+    acquired = []
+    for _ in range(2):
+        rows = (await a.send(ShareFetch, partitions=asked, max_wait_ms=0)).partitions
+        assert {row.partition: row.error_code for row in rows if row.error_code} == {7: E.UNKNOWN_TOPIC_OR_PARTITION}
+        acquired += [each for row in rows for each in row.acquired]
+    assert [(each.first_offset, each.last_offset, each.delivery_count) for each in acquired] == [(0, 2, 1)]
 
 
 async def test_min_bytes_holds_a_fetch_back_until_its_wait_is_over(queue):
