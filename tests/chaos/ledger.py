@@ -103,8 +103,8 @@ class Ledger:
             ends = await consumer.end_offsets(PLACES)
             consumer.assign(PLACES)
             consumer.seek_to_beginning()
-            # Compaction always keeps the last record of a log.
-            while any(end and next(reversed(logs[place]), -1) < end - 1 for place, end in ends.items()):
+            # After a repair, the last offsets of a log may have no records.
+            while any([await consumer.position(place) < end for place, end in ends.items()]):
                 for place, records in (await consumer.poll(1_000, max_records=10_000)).items():
                     logs[place].update({each.offset: Written(each.key, each.value) for each in records})
         return logs
