@@ -82,7 +82,8 @@ async def test_the_first_request_to_a_new_partition_succeeds_on_three_nodes(shar
 @pytest.mark.release
 @pytest.mark.parametrize("acks", [0, 1, -1])
 async def test_a_leader_takes_a_write_that_arrives_before_the_news_of_its_topic(new_cluster, acks):
-    cluster = new_cluster(3, {"broker.session.timeout.ms": "60000"})
+    # During an election the leader has no controller to ask, and refuses the write. A busy machine must not cause one.
+    cluster = new_cluster(3, {"broker.session.timeout.ms": "60000", "controller.quorum.election.timeout.ms": "3000"})
     cluster.start()
     await cluster.ready()
     controller = await cluster.controller()
