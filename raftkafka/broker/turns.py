@@ -21,6 +21,7 @@ from typing import Any, Final, ParamSpec, TypeVar
 from weakref import WeakKeyDictionary
 
 from greenlet import GreenletExit, getcurrent, greenlet
+from greenlet import __version__ as greenlet_version
 
 from raftkafka.model.slices import PAUSE
 
@@ -66,9 +67,22 @@ class Job:
         self.share_s = 0.0
 
 
+class _OldGreenlet(greenlet):
+    """Avoids a fault of greenlet before 3.4, which applications still pin.
+
+    A greenlet that another thread has dropped is freed later, by its own thread. If that happens while a second one is
+    being freed, the second loses its GreenletExit, and Python prints "Exception ignored".
+    """
+
+    __del__ = staticmethod(getcurrent)  # this call frees the dropped greenlets first
+
+
+_WORKER_TYPE: Final = _OldGreenlet if greenlet_version.startswith(("3.1.", "3.2.", "3.3.")) else greenlet
+
+
 def _idle_worker() -> greenlet:
     """The arguments of a greenlet's first switch live as long as it does, so they must not be work."""
-    worker = greenlet(_work)
+    worker = _WORKER_TYPE(_work)
     worker.switch(getcurrent())
     return worker
 

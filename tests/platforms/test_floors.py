@@ -1,8 +1,11 @@
 """`make test-floors` covers every requirement that users install. No test here needs a registry."""
 
 import pytest
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
 from packaging.version import Version
 
+from tests.platforms.applications.__main__ import APPLICATIONS
 from tests.platforms.floors import BEYOND_CORE, ENVIRONMENTS, ROOT, TRACING, floors
 from tools.lock import read_project
 
@@ -23,3 +26,13 @@ def test_a_requirement_without_a_floor_is_refused():
 
 def test_the_selected_tests_exist():
     assert [each for each in (*BEYOND_CORE, *TRACING) if not (ROOT / each).exists()] == []
+
+
+def test_the_floors_admit_what_the_applications_pin():
+    lowest = floors(read_project(), ["runtime"])
+    wanted = [Requirement(text) for _, requirements in APPLICATIONS.values() for text in requirements.split()]
+    shared = [each for each in wanted if canonicalize_name(each.name) in lowest]
+    assert shared
+    for each in shared:
+        [pin] = each.specifier
+        assert lowest[canonicalize_name(each.name)] <= Version(pin.version), f"an application has {each}"

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import gc
+import sys
+import threading
 import weakref
 from functools import partial
 
@@ -224,3 +226,25 @@ async def test_finished_work_keeps_nothing_alive_without_a_collection(clock):
         assert result() is None
     finally:
         gc.enable()
+
+
+def test_a_scheduler_is_freed_quietly_after_another_thread_has_dropped_one(monkeypatch):
+    """`make test-floors` runs this with a release of greenlet that needs help for it."""
+
+    async def with_idle_worker():
+        scheduler = Turns(now=lambda: 0.0)
+        await scheduler.start(int)
+        return scheduler
+
+    dropped_here, dropped_there = [asyncio.run(with_idle_worker())], [asyncio.run(with_idle_worker())]
+    schedulers = weakref.WeakSet(dropped_here + dropped_there)
+    unraisable = []
+    monkeypatch.setattr(sys, "unraisablehook", unraisable.append)
+
+    other = threading.Thread(target=dropped_there.clear)
+    other.start()
+    other.join()
+    dropped_here.clear()
+
+    assert not schedulers
+    assert unraisable == []
