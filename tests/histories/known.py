@@ -374,6 +374,12 @@ KNOWN: Final = (
         diverges=shares.changes_holders,
     ),
     Known(
+        "share groups: records beside an error",
+        "A fetch that has a new error for one partition does not wait for the disk. Records of other partitions that "
+        "are not in the page cache come with the next fetch. Kafka sends both in one response.",
+        "The client learns of the error at once, and no delivery attempt is used up.",
+    ),
+    Known(
         "share groups: locks and retries",
         "`share.partition.max.record.locks` limits the unfinished records, not their distance. The end of a session also "
         "releases the records of partitions that it has dropped. `share.retry.backoff.ms` can delay a repeated delivery.",
