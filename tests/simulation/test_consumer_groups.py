@@ -10,10 +10,13 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeatResponse
+from raftkafka.model.api.group_members import JoinGroupResponse, SyncGroupResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import TopicId
 from tests.simulation.consumer_groups import checks
+from tests.simulation.consumer_groups.classic import Classic, noting_new_members
 from tests.simulation.consumer_groups.consumer import Consumer
 from tests.simulation.consumer_groups.history import (
     Commit,
@@ -120,6 +123,30 @@ async def test_librdkafka_takes_back_a_regex_whose_heartbeat_had_no_response() -
     last = link.ask.call_args.args[0]
     assert (last.subscribed_topic_names, last.subscribed_topic_regex) == (("orders",), "")
     assert last.topic_partitions is None
+
+
+@pytest.mark.parametrize(
+    ("added", "at", "ends"),
+    [
+        pytest.param("ann", 3.0, [2.0, 5.0], id="removed after its timeout"),
+        pytest.param("ann", 1.0, [3.0], id="removed too early, which the checks must see"),
+        pytest.param("bob", 3.0, [5.0], id="late, but never removed"),
+    ],
+)
+@pytest.mark.parametrize("generation", [2, 7, 8, 9])
+async def test_a_classic_member_that_is_admitted_again_begins_a_new_stint(added, at, ends, generation):
+    group = Mock(now=0.0, session_s=9.0, rebalance_s=2.0, actions=Counter(), history=GroupHistory())
+    group.misbehaves.return_value = False
+    member = Classic(group, Random(1), label="ann", instance_id=None, kafka=True)
+    first = JoinGroupResponse(member_id="ann", leader="bob", generation_id=7)
+    second = JoinGroupResponse(member_id="ann", leader="", generation_id=generation)
+    member.link = AsyncMock(ask=AsyncMock(side_effect=[first, SyncGroupResponse(), second, SyncGroupResponse()]))
+    await member._rebalance()
+    group.now = at
+    with noting_new_members(group):
+        ConsumerMembership("app").add(added)
+    await member._rebalance()
+    assert [each.ends_at for each in group.history.stints] == ends
 
 
 @pytest.mark.parametrize("seed", [1, 2, *[pytest.param(each, marks=pytest.mark.release) for each in range(3, 9)]])

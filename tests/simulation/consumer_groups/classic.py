@@ -5,10 +5,13 @@ partitions, and joins again after it has released those that its assignment lack
 from __future__ import annotations
 
 import asyncio
+from contextlib import AbstractContextManager
+from math import inf
 from random import Random
 from typing import Any, Final
 
 from raftkafka.group import consumer_protocol
+from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.model.api.group_members import (
     Heartbeat,
     JoinGroup,
@@ -20,16 +23,30 @@ from raftkafka.model.api.group_members import (
     SyncGroupAssignment,
 )
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_GENERATION, NO_MEMBER, GenerationId, PartitionIndex
+from raftkafka.model.ids import NO_GENERATION, NO_MEMBER, GenerationId, MemberId, PartitionIndex
 from tests.simulation.consumer_groups.group import MOVED, Group
 from tests.simulation.consumer_groups.history import Place
 from tests.simulation.consumer_groups.member import NOTHING, Member
 from tests.simulation.consumer_groups.topics import LASTING, PASSING, Subscription, some_subscription
+from tests.simulation.mutations import _replaced
 
 E = ErrorCode
 BEAT_S: Final = 0.3
 PROTOCOL: Final = "by-turns"
 _EVERYTHING: Final = Subscription((*LASTING, PASSING))
+
+
+def noting_new_members(group: Group) -> AbstractContextManager[None]:
+    """Fill in `added_at` of the history. No response tells a classic member that its join has created it anew."""
+
+    def make(original: Any) -> Any:
+        def add(self: ConsumerMembership, member_id: MemberId) -> Any:
+            group.history.added_at[member_id] = group.now
+            return original(self, member_id)
+
+        return add
+
+    return _replaced(ConsumerMembership, "add", make)
 
 
 class Classic(Member):
@@ -99,7 +116,7 @@ class Classic(Member):
         self.tell(
             f"generation {joined.generation_id} under {joined.leader!r}, is assigned {group.topics.text(assigned)}"
         )
-        if self._was_passed_over(joined.generation_id):
+        if self._was_passed_over(joined.generation_id) or self._was_added_again():
             self._end_stint()
         self._confirm(joined_at, settled_at=joined_at)
         self._take_epoch(joined.generation_id, joined_at)
@@ -113,6 +130,10 @@ class Classic(Member):
         """As in Kafka, a static member that misses the rebalance timeout loses its partitions, but stays a member."""
         is_late = self.stint is not None and self.stint.safe_until < self.group.now
         return is_late and self.instance_id is not None and generation > self.epoch + 1
+
+    def _was_added_again(self) -> bool:
+        """As in Kafka, a consumer group admits a removed dynamic member under its old id, without an error."""
+        return self.stint is not None and self.stint.safe_until < self.group.history.added_at.get(self.member_id, -inf)
 
     async def _own(self, places: frozenset[Place]) -> None:
         await asyncio.sleep(self._callback_s())

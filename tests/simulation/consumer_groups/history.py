@@ -126,6 +126,8 @@ class GroupHistory:
     """When the operator first asked to delete a topic."""
     classic_since: float = inf
     """When the first process with the classic protocol started."""
+    added_at: dict[str, float] = field(default_factory=dict)
+    """When a join last added each member id to a consumer group."""
     stints: list[Stint] = field(default_factory=list)
     holdings: list[Holding] = field(default_factory=list)
     epochs: list[EpochSeen] = field(default_factory=list)

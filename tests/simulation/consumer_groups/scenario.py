@@ -19,6 +19,7 @@ from raftkafka.model.settings.values import (
 )
 from raftkafka.model.topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from tests.simulation.consumer_groups import checks, log
+from tests.simulation.consumer_groups.classic import noting_new_members
 from tests.simulation.consumer_groups.deployment import Deployment
 from tests.simulation.consumer_groups.group import Group
 from tests.simulation.consumer_groups.history import GroupHistory
@@ -77,6 +78,7 @@ class ConsumerGroup(Feature):
             has_transactions=random.random() < 0.25,
         )
         run.observers.append(log.noting_appends(self.group))
+        run.observers.append(noting_new_members(self.group))
 
     async def set_up(self) -> None:
         await self.run.client(self.topics.create())
