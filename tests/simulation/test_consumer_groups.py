@@ -129,7 +129,7 @@ async def test_librdkafka_takes_back_a_regex_whose_heartbeat_had_no_response() -
     ("added", "at", "ends"),
     [
         pytest.param("ann", 3.0, [2.0, 5.0], id="removed after its timeout"),
-        pytest.param("ann", 1.0, [3.0], id="removed too early, which the checks must see"),
+        pytest.param("ann", 1.0, [3.0], id="admitted again while it is still safe"),
         pytest.param("bob", 3.0, [5.0], id="late, but never removed"),
     ],
 )
@@ -147,6 +147,23 @@ async def test_a_classic_member_that_is_admitted_again_begins_a_new_stint(added,
         ConsumerMembership("app").add(added)
     await member._rebalance()
     assert [each.ends_at for each in group.history.stints] == ends
+
+
+async def test_a_slow_first_join_is_no_second_admission():
+    group = Mock(now=0.0, session_s=9.0, rebalance_s=2.0, actions=Counter(), history=GroupHistory())
+    group.misbehaves.return_value = False
+    member = Classic(group, Random(1), label="ann", instance_id=None, kafka=True)
+
+    def responses():
+        group.now = group.history.added_at["ann"] = 2.5
+        for generation in (7, 8):
+            yield JoinGroupResponse(member_id="ann", leader="", generation_id=generation)
+            yield SyncGroupResponse()
+
+    member.link = AsyncMock(ask=AsyncMock(side_effect=responses()))
+    await member._rebalance()
+    await member._rebalance()
+    assert [each.ends_at for each in group.history.stints] == [4.5]
 
 
 @pytest.mark.parametrize("seed", [1, 2, *[pytest.param(each, marks=pytest.mark.release) for each in range(3, 9)]])

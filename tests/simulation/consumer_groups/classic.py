@@ -37,7 +37,7 @@ _EVERYTHING: Final = Subscription((*LASTING, PASSING))
 
 
 def noting_new_members(group: Group) -> AbstractContextManager[None]:
-    """Fill in `added_at` of the history. No response tells a classic member that its join has created it anew."""
+    """Record when the coordinator adds a member. A classic member cannot learn that from a response."""
 
     def make(original: Any) -> Any:
         def add(self: ConsumerMembership, member_id: MemberId) -> Any:
@@ -133,7 +133,8 @@ class Classic(Member):
 
     def _was_added_again(self) -> bool:
         """As in Kafka, a consumer group admits a removed dynamic member under its old id, without an error."""
-        return self.stint is not None and self.stint.safe_until < self.group.history.added_at.get(self.member_id, -inf)
+        added_at = self.group.history.added_at.get(self.member_id, -inf)
+        return self.stint is not None and added_at > max(self.stint.began_at, self.stint.safe_until)
 
     async def _own(self, places: frozenset[Place]) -> None:
         await asyncio.sleep(self._callback_s())
