@@ -79,7 +79,7 @@ def mirror_maker(directory: Path, ours: str, theirs: str) -> Iterator[None]:
         + "sync.group.offsets.enabled=true\nsync.group.offsets.interval.seconds=1\nemit.checkpoints.interval.seconds=1\n"
         "refresh.topics.interval.seconds=2\nrefresh.groups.interval.seconds=2\n"
         # By default an offset is translated to one that is up to 100 records older.
-        "offset.lag.max=0\noffset.flush.interval.ms=1000\n",
+        "offset.lag.max=0\n",
         encoding="utf-8",
     )
     command = [str(JAVA), "-Xmx512m", "-cp", f"{MIRROR_MAKER}/*", "org.apache.kafka.connect.mirror.MirrorMaker"]
