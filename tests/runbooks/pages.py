@@ -37,6 +37,12 @@ _UNIT: Final = re.compile(r"raftkafka@(\d+)(?:\.service)?")
 COMMAND_TIMEOUT_S: Final = 60.0
 
 
+def timeout_of(command: str) -> float:
+    """MirrorMaker stores its offsets once a minute, and Kafka's console consumer often waits twice its --timeout-ms."""
+    waits_for_mirror_maker = "kafka-console-consumer.sh" in command and "mm2-" in command
+    return 3 * COMMAND_TIMEOUT_S if waits_for_mirror_maker else COMMAND_TIMEOUT_S
+
+
 @dataclass(frozen=True, slots=True)
 class Step:
     """A directive for the harness, such as `kill 3`."""
@@ -150,7 +156,9 @@ class Runner:
             elif isinstance(step, Step):
                 await self._prepare(step)
             elif step.repeats:
-                await eventually(lambda step=step: self._succeeds(step), f"{step.text} exits with 0")
+                await eventually(
+                    lambda step=step: self._succeeds(step), f"{step.text} exits with 0", timeout_s=timeout_of(step.text)
+                )
             else:
                 await self._execute(step)
 
@@ -178,7 +186,7 @@ class Runner:
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
-            timeout=COMMAND_TIMEOUT_S,
+            timeout=timeout_of(text),
         )
 
     async def _systemctl(self, text: str) -> None:
