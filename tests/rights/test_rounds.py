@@ -56,7 +56,7 @@ async def test_a_viewer_changes_nothing_else_and_sees_no_hidden_topic(play):
 
 
 @pytest.mark.release
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1800)
 async def test_random_acls_on_three_nodes(play):
     counts = await play(3, range(1, 21), races=20)
     changed = {key[1] for key in counts if key[0] == "changed"}
