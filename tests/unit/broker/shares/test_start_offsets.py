@@ -137,8 +137,9 @@ async def test_the_store_is_not_searched_if_its_records_are_older_or_still_on_th
 
 
 @pytest.mark.parametrize("asked", [SharePartition.find_start, SharePartition.ready])
-async def test_a_stored_state_that_waits_for_the_stores_epochs_is_not_replaced(asked):
-    queue = await loaded(2, auto_offset_reset=since(1_000))
+@pytest.mark.parametrize("reset", ["latest", "earliest", since(1_000)])
+async def test_a_stored_state_that_waits_for_the_stores_epochs_is_not_replaced(asked, reset):
+    queue = await loaded(2, auto_offset_reset=reset)
     queue.replica.become(leader_epoch=1)
     queue.replica.produce(b"job")
     store = Store(queue.replica)
