@@ -231,11 +231,20 @@ async def test_a_stalled_partition_delays_no_earlier_response():
         lead(node.partitions[1], replicas=(1, 2), isr=(1, 2))
         node.produce(node.plain_rows())
         client = await Client.connect(node)
+        await client.send(frame(plain(0)), frame(plain(0, 1)), frame(plain(0)))
+        assert (client.rows(), client.dispatched) == ([[(0, 3)]], 0)
+
+
+async def test_only_a_stalled_partition_times_out_and_the_responses_keep_their_order():
+    async with running(2) as node:
+        lead(node.partitions[1], replicas=(1, 2), isr=(1, 2))
+        node.produce(node.plain_rows())
+        client, rows = await Client.connect(node), []
         await client.send(frame(plain(0)), frame(plain(0, 1), timeout_ms=50), frame(plain(0)))
-        assert client.rows() == [[(0, 3)]]
-        while not client.written:
+        while len(rows) < 3:
             await asyncio.sleep(0.01)
-        assert client.rows() == [[(0, 4), (ErrorCode.REQUEST_TIMED_OUT, -1)], [(0, 5)]]
+            rows += client.rows()
+        assert rows == [[(0, 3)], [(0, 4), (ErrorCode.REQUEST_TIMED_OUT, -1)], [(0, 5)]]
         assert client.dispatched == 0
 
 
@@ -332,7 +341,10 @@ async def test_a_failed_write_refuses_only_its_row_and_later_ones_of_its_log(ver
     assert states[0] == states[1]
 
 
-async def test_no_reference_is_kept_or_lost():
+async def test_no_reference_is_kept_or_lost(request):
+    if gc.isenabled():
+        gc.disable()  # the garbage of earlier tests also refers to TOPIC_ID
+        request.addfinalizer(gc.enable)
     async with running(6) as node:
         lead(node.partitions[1], replicas=(1, 2), isr=(1, 2))
         node.produce(node.plain_rows())
