@@ -15,7 +15,7 @@ from raftkafka.cli.scripts.arguments import Parser
 from raftkafka.cli.scripts.options import UsageError
 from raftkafka.model.features import KAFKA_FEATURES, METADATA_VERSION, SUPPORTED
 
-RELEASES: Final = {"0.1.0": 1, "0.2.0": 4, "0.3.0": 8, "0.4.0": 13, __version__: SUPPORTED.highest}
+RELEASES: Final = {"0.1.0": 1, "0.2.0": 4, "0.3.0": 8, "0.4.0": 13, "0.5.0": 14, __version__: SUPPORTED.highest}
 """The highest feature level of each release."""
 
 
