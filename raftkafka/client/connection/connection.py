@@ -147,6 +147,7 @@ class Connection(asyncio.BufferedProtocol):
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = 0.0
         self._renewal: asyncio.Task[None] | None = None
+        self._awaits_token = False
         self._writable: asyncio.Future[None] | None = None
         self._gone: asyncio.Future[None] = self._loop.create_future()
         self.closed = False
@@ -174,7 +175,7 @@ class Connection(asyncio.BufferedProtocol):
         With `node_auth`, both sides authenticate as nodes. For `in_a_hurry`, see `names.connect`.
 
         Raises:
-            ConnectionFailedError: no connection within `connect_timeout_s`, or the peer is not the expected node.
+            ConnectionFailedError: no connection within `connect_timeout_s`, no token, or the peer is not the expected node.
             AuthenticationFailedError: without `node_auth`, one side rejects the other's credentials.
         """
         connection: Connection | None = None
@@ -199,12 +200,14 @@ class Connection(asyncio.BufferedProtocol):
             if node_auth is None and (refusal := _refusal(error)) is not None:
                 raise AuthenticationFailedError(f"{host}:{port}: {refusal}") from error
             reason = str(error)
-            if not reason:
+            if not reason and connection is not None and connection._awaits_token:
+                reason = f"the token provider has not returned within {connect_timeout_s:g} s"
+            elif not reason:
                 closed = "closed by the broker during the TLS handshake; it may not use TLS, see security_protocol"
                 late = isinstance(error, TimeoutError)
                 reason = f"no answer within {connect_timeout_s:g} s" if late or tls is None else closed
             raise ConnectionFailedError(f"cannot connect to {host}:{port}: {reason}") from error
-        except asyncio.CancelledError:
+        except BaseException:
             if connection is not None:
                 connection.abort()
             raise
@@ -229,7 +232,9 @@ class Connection(asyncio.BufferedProtocol):
     async def _log_in(self, login: Login, *, timeout_s: float) -> None:
         from raftkafka.client.connection.login import RENEWED_AT, next_message
 
+        self._awaits_token = True
         await login.prepare()
+        self._awaits_token = False
         login.check_offered(await self.request(SaslHandshake(mechanism=login.mechanism), timeout_s=timeout_s))
         exchange = login.exchange()
         message: bytes | None = next(exchange)
@@ -246,7 +251,7 @@ class Connection(asyncio.BufferedProtocol):
         await sleep(delay_s)
         try:
             await self._log_in(login, timeout_s=timeout_s)
-        except RaftKafkaError as error:
+        except Exception as error:  # noqa: BLE001 - no caller awaits this task
             # The broker would close the connection soon anyway. The next connection attempt reports the cause.
             self._fail(f"the login could not be renewed: {error}")
             self.abort()

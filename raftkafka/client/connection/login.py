@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 import secrets
 from collections.abc import Generator
 from typing import Final
 
+from raftkafka.client.connection.unreachable import named
 from raftkafka.client.types import AuthenticationFailedError, TokenProvider
 from raftkafka.model.api.sasl import SaslAuthenticateResponse, SaslHandshakeResponse
 from raftkafka.model.errors import ConfigurationError, ErrorCode, LoginRefusedError, ProtocolError
@@ -43,10 +45,23 @@ class Login:
         self._token = ""
 
     async def prepare(self) -> None:
-        """Get a token, where one is needed."""
-        if self._provider is not None:
+        """Get a token, where one is needed. Raises ConfigurationError if the provider fails, and keeps the last token."""
+        if self._provider is None:
+            return
+        try:
             given = self._provider()
-            self._token = await given if inspect.isawaitable(given) else given
+            token: object = await given if inspect.isawaitable(given) else given
+        except ConfigurationError:
+            raise
+        except (Exception, asyncio.CancelledError) as error:
+            # The provider may have awaited a future that another task has cancelled.
+            if not isinstance(error, Exception) and (task := asyncio.current_task()) and task.cancelling():
+                raise
+            raise ConfigurationError(f"the token provider raised {named(error)}") from error
+        if not isinstance(token, str) or not token:
+            kind = "an empty string" if isinstance(token, str) else type(token).__name__  # the value may be a secret
+            raise ConfigurationError(f"the token provider must return the token as a str, but returned {kind}")
+        self._token = token
 
     def exchange(self) -> Exchange:
         if self.mechanism == PLAIN:

@@ -33,6 +33,8 @@ class _Name:
     """The lookups of one host name. Several event loops may share it."""
 
     def __init__(self, host: str) -> None:
+        self.pid = os.getpid()
+        """A forked child has neither the thread of a lookup, nor one that could release the lock."""
         self._host = host
         self._lock = threading.Lock()
         self._lookup: Future[None] | None = None
@@ -85,8 +87,6 @@ class _Name:
 
 
 _NAMES: Final[dict[str, _Name]] = {}
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_NAMES.clear)  # the threads of the lookups do not exist in the child
 
 
 async def connect(
@@ -144,7 +144,9 @@ def _name(host: str) -> _Name | None:
     loop, usual = type(asyncio.get_running_loop()), asyncio.BaseEventLoop
     if is_literal(host) or (issubclass(loop, usual) and loop.create_connection is not usual.create_connection):
         return None
-    if host not in _NAMES and len(_NAMES) >= NAMES_MAX:
+    known = _NAMES.get(host)
+    is_inherited = known is not None and known.pid != os.getpid()  # uWSGI runs no fork hooks
+    if is_inherited or (known is None and len(_NAMES) >= NAMES_MAX):
         _NAMES.clear()
     return _NAMES.get(host) or _NAMES.setdefault(host, _Name(host))
 

@@ -7,7 +7,8 @@ from collections.abc import Awaitable, Callable, Collection, Coroutine, Sequence
 from typing import Any, Final, Protocol, TypeVar
 
 from raftkafka.client.connection.address import Address, parse_bootstrap
-from raftkafka.client.connection.unreachable import UnreachableBrokers
+from raftkafka.client.connection.connection import ConnectionFailedError
+from raftkafka.client.connection.unreachable import UnreachableBrokers, named
 from raftkafka.client.types import AuthenticationFailedError, NotReachableError, OtherBrokerError
 from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import RaftKafkaError
@@ -75,7 +76,7 @@ class ChannelPool:
         return None if channel is None or channel.closed else channel
 
     def connecting(self, address: Address, purpose: str) -> asyncio.Task[Channel]:
-        """Return the running connection attempt, starting one if needed."""
+        """Return the running connection attempt, starting one if needed. It fails only with a RaftKafkaError."""
         key = (address, purpose)
         task = self._connecting.get(key)
         if task is None or task.cancelling():
@@ -85,7 +86,7 @@ class ChannelPool:
         return task
 
     async def get(self, address: Address, purpose: str) -> Channel:
-        """An open connection. Raises what `connect` raises."""
+        """An open connection. Raises RaftKafkaError."""
         channel = self.live(address, purpose)
         return await asyncio.shield(self.connecting(address, purpose)) if channel is None else channel
 
@@ -97,6 +98,9 @@ class ChannelPool:
             if self.is_advertised(address):
                 self._unreachable.failed(address, error, asyncio.get_running_loop().time())
             raise
+        except Exception as error:
+            # Any other error would end the task that waits for this attempt, and the client would never try again.
+            raise ConnectionFailedError(f"cannot connect to {address}: {named(error)}") from error
         else:
             self._unreachable.reached(address)
             channel.on_close.append(lambda _: self._on_close())

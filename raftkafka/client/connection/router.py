@@ -12,7 +12,7 @@ import logging
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from random import Random
-from typing import Final
+from typing import Final, cast
 
 from raftkafka.client.connection.address import Address
 from raftkafka.client.connection.cluster_view import ClusterView, in_parts
@@ -200,9 +200,7 @@ class Router:
                 if not self._stopping:
                     on_done(NotReachableError(f"the attempt to connect to broker {node_id} was cancelled"))
                 return
-            error = task.exception()
-            if error is not None and not isinstance(error, RaftKafkaError):
-                raise error
+            error = cast(RaftKafkaError | None, task.exception())
             if error is not None:
                 _log.debug("broker %d: %s", node_id, error)
                 self.request_update()

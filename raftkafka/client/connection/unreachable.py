@@ -10,7 +10,7 @@ import socket
 from typing import Final
 
 from raftkafka.client.connection.address import Address
-from raftkafka.model.errors import RaftKafkaError
+from raftkafka.model.errors import ConfigurationError, RaftKafkaError
 
 _log = logging.getLogger("raftkafka.client")
 
@@ -35,4 +35,12 @@ class UnreachableBrokers:
         if address in self._reported or (not unresolved and now - since < PATIENCE_S):
             return
         self._reported.add(address)
-        _log.warning("%s. The cluster advertises this address: see advertised.listeners of that broker", error)
+        if isinstance(error.__cause__, ConfigurationError):  # there is no token, so the address is not at fault
+            _log.warning("%s", error)
+        else:
+            _log.warning("%s. The cluster advertises this address: see advertised.listeners of that broker", error)
+
+
+def named(error: BaseException) -> str:
+    """The type and text of an error from other code. Its `repr` could show a request with its secrets."""
+    return f"{type(error).__name__}: {error}".removesuffix(": ")

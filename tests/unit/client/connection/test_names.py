@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import socket
 import threading
+from concurrent.futures import Future
 
 import pytest
 
@@ -96,3 +97,10 @@ async def test_the_last_answer_outlasts_the_name_server_but_not_the_name(dns, po
 async def test_a_malformed_name_is_an_unknown_one(port):
     with pytest.raises(socket.gaierror, match="not a valid host name"):
         await names.connect(asyncio.Protocol, "a..b", port)
+
+
+async def test_a_forked_child_does_not_wait_for_a_lookup_of_its_parent(dns, port, monkeypatch):
+    inherited = names._name(HOST)
+    inherited._lookup = Future()
+    monkeypatch.setattr(inherited, "pid", inherited.pid + 1)
+    assert await asyncio.wait_for(reached(port), 30) == "127.0.0.1"

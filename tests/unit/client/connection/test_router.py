@@ -211,3 +211,32 @@ def test_a_broker_that_refuses_connections_is_reported_when_it_stays_away(caplog
     brokers.failed(address, refused, 17)
     brokers.failed(address, refused, 18)
     assert len(caplog.records) == 1
+
+
+async def test_an_unexpected_error_of_a_connection_attempt_is_reported_and_retried(cluster):
+    async def connect(host, port):
+        if is_broken:
+            raise KeyError("unexpected")
+        return await cluster.connect(host, port)
+
+    is_broken = True
+    router = Router(bootstrap=parse_bootstrap("b1:9092"), connect=connect, random=Random(3))
+    await router.start()
+    with pytest.raises(ApiError, match="KeyError: 'unexpected'"):
+        await router.refreshed(timeout_s=0.1)
+    is_broken = False
+    await router.refreshed(timeout_s=60)
+
+    is_broken, dialled = True, asyncio.Queue()
+    router.dial(2, purpose="produce", on_done=dialled.put_nowait)
+    assert isinstance(await asyncio.wait_for(dialled.get(), 60), ConnectionFailedError)
+    await router.stop()
+
+
+def test_a_missing_token_is_not_blamed_on_the_advertised_address(caplog):
+    error = ConnectionFailedError("the token provider raised KeyError")
+    error.__cause__ = ConfigurationError()
+    brokers = UnreachableBrokers()
+    for now in (0, 60):
+        brokers.failed(Address("b1", 9092), error, now)
+    assert caplog.messages == [str(error)]
