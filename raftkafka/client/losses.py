@@ -23,16 +23,17 @@ LOSSES_MAX: Final = 1_000
 class Loss:
     """`total` records that have failed together. `handled` names those whose error a future has passed to the program.
 
-    `is_raised`: a RecordsLostError has reported the others. Several threads may use it without a lock.
+    `is_raised`: a RecordsLostError has reported the others. `is_known`: their sender has seen the same failure through
+    the future of another record. Several threads may use it without a lock.
     """
 
-    __slots__ = ("error", "handled", "is_raised", "total")
+    __slots__ = ("error", "handled", "is_known", "is_raised", "total")
 
     def __init__(self, error: Exception, total: int) -> None:
         self.error = error
         self.total = total
         self.handled: set[int] = set()
-        self.is_raised = False
+        self.is_raised = self.is_known = False
 
     @property
     def count(self) -> int:
@@ -43,47 +44,60 @@ class Losses:
     """The losses of a producer, or of a consumer's reader."""
 
     def __init__(self) -> None:
-        self.added = 0
         self._losses: list[Loss] = []
 
     def add(self, loss: Loss) -> None:
-        self.added += 1
         if len(self._losses) >= 2 * LOSSES_MAX:
             self._shorten()
         self._losses.append(loss)
 
     def _shorten(self) -> None:
-        """Keep only the sum of old losses. The program is unlikely to examine their futures any more."""
-        old = [each for each in self._losses[:LOSSES_MAX] if each.count and not each.is_raised]
-        self._losses[:LOSSES_MAX] = [Loss(old[0].error, sum(each.count for each in old))] if old else []
+        """Keep only the sums of old losses. The program is unlikely to examine their futures any more."""
+        sums: dict[tuple[bool, bool], Loss] = {}
+        for each in self._losses[:LOSSES_MAX]:
+            if each.count:
+                total = sums.setdefault((each.is_known, each.is_raised), Loss(each.error, 0))
+                total.is_known, total.is_raised = each.is_known, each.is_raised
+                total.total += each.count
+        self._losses[:LOSSES_MAX] = sums.values()
 
     def error(self) -> RecordsLostError | None:
         """The error that covers all losses, whether they have been raised or not."""
         return _error_of([each for each in self._losses if each.count])
 
     def report(self) -> RecordsLostError | None:
-        """The error that covers the losses of which the program knows nothing yet. The caller raises it."""
-        losses = [each for each in self._losses if each.count and not each.is_raised]
-        for each in losses:
-            each.is_raised = True
-        return _error_of(losses)
+        """The error that covers the losses that have not been reported yet. The caller raises it."""
+        return _report(self._losses)
 
-    def raise_at_end(self, ending: BaseException | None, *, has_given_up: bool) -> None:
-        """Raise what is not reported yet. `ending` is the exception that ends the program, if there is one.
+    def raise_at_end(self, ending: BaseException | None) -> None:
+        """Raise what the program does not know yet. If the exception `ending` is ending it, add a note to that instead."""
+        if ending is None:
+            self._log_known()
+            if (error := self.report()) is not None:
+                raise error
+        elif (error := self.report()) is not None:
+            note_loss(ending, error)
 
-        Only records that were given up during this end replace a cancellation or an exit. A loop that retries after
-        errors would otherwise miss its cancellation, because of a failure long ago.
-        """
-        if (error := self.report()) is None:
-            return
-        if has_given_up or ending is None or isinstance(ending, Exception):
-            raise error
-        ending.add_note(f"RecordsLostError: {error}")
-        _log.error("%s", error)
+    def _log_known(self) -> None:
+        if (error := _report([each for each in self._losses if each.is_known])) is not None:
+            _log.error("%s", error)
 
     def forget_raised(self) -> None:
         count = len(self._losses)  # the thread of a producer may be adding one
         self._losses[:count] = [each for each in self._losses[:count] if not each.is_raised]
+
+
+def note_loss(ending: BaseException, error: RecordsLostError) -> None:
+    """The program's own exception goes on, so that its `except` clause runs."""
+    ending.add_note(f"RecordsLostError: {error}")
+    _log.error("%s", error)
+
+
+def _report(losses: list[Loss]) -> RecordsLostError | None:
+    new = [each for each in losses if each.count and not each.is_raised]
+    for each in new:
+        each.is_raised = True
+    return _error_of(new)
 
 
 def _error_of(losses: list[Loss]) -> RecordsLostError | None:

@@ -99,8 +99,9 @@ class BulkDelivery(Outcome):
             self.succeed(self._topic_partition, self._base_offset, -1, ())
 
     def use(self, index: int) -> None:
-        if self._loss is not None:
-            self._loss.total = 0
+        super().use(index)
+        for loss in self._losses_by_sending:
+            loss.total = 1  # the one future stands for all records
 
     def _has_unused_futures(self, used: int, count: int) -> bool:
         return not used

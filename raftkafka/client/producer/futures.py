@@ -8,26 +8,40 @@ from __future__ import annotations
 
 import asyncio
 from array import array
+from bisect import bisect_right
 from collections.abc import Callable, Generator, Sequence
 from contextvars import Context
+from operator import itemgetter
 from typing import Any, Final, Self, TypeVar
 
 from raftkafka.client.losses import Loss, Losses, Outputs
+from raftkafka.client.producer.senders import Senders, Sending
 from raftkafka.client.types import UNKNOWN_OFFSET, BatchMetadata, RecordMetadata, TopicPartition
 from raftkafka.record.layout import RecordFields
 
 _NOWHERE: Final = TopicPartition("", -1)
+_NO_SENDER: Final = object()
 _Metadata = TypeVar("_Metadata")
 
 
 class Pending:
-    """What the future of a record refers to until the record is in a batch. `outputs` are those that it belongs to."""
+    """What the future of a record refers to until the record is in a batch.
 
-    __slots__ = ("loop", "outputs")
+    `outputs` are those that it belongs to. `sender` is the task of the last of the `sendings`.
+    """
+
+    __slots__ = ("loop", "outputs", "sender", "sendings")
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
         self.outputs: tuple[Outputs, ...] = ()
+        self.sender: object = _NO_SENDER
+        self.sendings: list[Sending] = []
+
+    def sent_by(self, task: object, index: int, senders: Senders) -> None:
+        """The records from `index` on come from `task`."""
+        self.sender = task
+        self.sendings.append(tuple.__new__(Sending, (index, task, senders.now, senders)))
 
     def join(self, index: int, future: asyncio.Future[Any]) -> None:
         """Called when the future is initialized."""
@@ -47,7 +61,7 @@ class Outcome(Pending):
         "_done",
         "_error",
         "_log_append_time_ms",
-        "_loss",
+        "_losses_by_sending",
         "_times",
         "_topic_partition",
         "_unseen",
@@ -57,6 +71,8 @@ class Outcome(Pending):
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
         self.outputs = ()
+        self.sender = _NO_SENDER
+        self.sendings = []
         self.futures: dict[int, asyncio.Future[Any]] = {}
         self._topic_partition = _NOWHERE
         self._done = False
@@ -64,7 +80,7 @@ class Outcome(Pending):
         self._log_append_time_ms = -1
         self._times: Sequence[int] = ()
         self._error: Exception | None = None
-        self._loss: Loss | None = None
+        self._losses_by_sending: Sequence[Loss] = ()
         self._unseen: asyncio.Future[None] | None = None
 
     def adopt(self, index: int, future: asyncio.Future[Any]) -> None:
@@ -72,6 +88,10 @@ class Outcome(Pending):
         if isinstance(future, Delivery):
             if future.outcome.outputs:
                 self.belongs_to(future.outcome.outputs)
+            for sending in future.outcome.sendings:
+                if sending.task is not self.sender:
+                    self.sender = sending.task
+                    self.sendings.append(sending._replace(first=index))
             future.outcome, future.index = self, index
             if isinstance(future, LazyDelivery):
                 return
@@ -89,8 +109,12 @@ class Outcome(Pending):
             future.set_exception(self._error)
 
     def use(self, index: int) -> None:
-        if self._loss is not None:
-            self._loss.handled.add(index)
+        if self._losses_by_sending:
+            at = bisect_right(self.sendings, index, key=itemgetter(0)) - 1
+            sending, loss = self.sendings[at], self._losses_by_sending[at]
+            if not loss.handled:
+                sending.senders.see(sending.task, loss.error, sent_at=sending.sent_at)
+            loss.handled.add(index)
 
     def succeed(
         self,
@@ -104,6 +128,8 @@ class Outcome(Pending):
         self._topic_partition = topic_partition
         self._base_offset = base_offset
         self._log_append_time_ms = log_append_time_ms
+        self.sender = _NO_SENDER  # a future must not keep its task alive
+        self.sendings.clear()
         futures, self.futures = self.futures, {}
         if log_append_time_ms < 0:
             # Keep only the timestamps, so that a future does not keep the records' bytes alive.
@@ -137,13 +163,20 @@ class Outcome(Pending):
             self._unseen = self.loop.create_future()
             self._unseen.set_exception(error)
         # The caller of `send_and_wait` gets either the error or its own cancellation.
-        awaited = sum(not isinstance(each, Delivery) for each in futures.values())
-        if count > awaited + len(told):
-            self._loss = Loss(error, count - awaited)
-            for index in told:
-                self.use(index)
-            for each in (losses, *[outputs.losses for outputs in self.outputs]):
-                each.add(self._loss)
+        awaited = {index for index, each in futures.items() if not isinstance(each, Delivery)}
+        ends = [*[each.first for each in self.sendings], count][1:]
+        self._losses_by_sending = [
+            Loss(error, len(set(range(sending.first, end)) - awaited))
+            for sending, end in zip(self.sendings, ends, strict=True)
+        ]
+        for sending, loss in zip(self.sendings, self._losses_by_sending, strict=True):
+            sending.senders.lose(sending, loss)
+        for index in told:
+            self.use(index)
+        for loss in self._losses_by_sending:
+            if loss.count:
+                for each in (losses, *[outputs.losses for outputs in self.outputs]):
+                    each.add(loss)
 
     def _has_unused_futures(self, used: int, count: int) -> bool:
         return used < count

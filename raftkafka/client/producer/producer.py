@@ -32,6 +32,7 @@ from raftkafka.client.producer.partitioner import Partitioner, partition_by_key
 from raftkafka.client.producer.producer_id import Identity
 from raftkafka.client.producer.routing import Routing
 from raftkafka.client.producer.sender import ANSWER_GRACE_S, Sender, SenderSettings
+from raftkafka.client.producer.senders import Senders, current_task_of
 from raftkafka.client.producer.settings import ACKS, check_batching, check_transactional, checked_idempotence
 from raftkafka.client.producer.topic_route import Route
 from raftkafka.client.producer.transaction import Transactional
@@ -152,6 +153,9 @@ class Producer(Transactional):
         self._routes: dict[str, Route] = {}
         """The cache of `Routing`, which `send` reads without a call. Empty unless the producer runs."""
         self._losses = Losses()
+        self._senders = Senders()
+        self._earlier_exception: BaseException | None = None
+        """What the program was handling at the start. It has nothing to do with the producer's end."""
         self._running = self._is_accepting = self._is_stopping = False
 
     async def start(self) -> None:
@@ -159,6 +163,8 @@ class Producer(Transactional):
         if self._running:
             return
         self._loop = asyncio.get_running_loop()
+        self._current_task = current_task_of(self._loop)
+        self._earlier_exception = sys.exception()
         self._contact.busy_poll = busy_poll(self._busy_poll_us)
         self._router = Router(
             bootstrap=self._bootstrap,
@@ -215,14 +221,15 @@ class Producer(Transactional):
         reports no losses.
 
         Raises:
-            RecordsLostError: records have failed, now or earlier, and no future has passed that on.
+            RecordsLostError: records have failed, now or earlier, and their sender has not seen that failure. While an
+                exception is being handled, the error is logged and added to it as a note instead.
         """
-        await self._stop(flush=flush, ending=sys.exception(), is_orderly=True)
+        handled = sys.exception()
+        await self._stop(flush=flush, ending=None if handled is self._earlier_exception else handled, is_orderly=True)
 
     async def _stop(self, *, flush: bool, ending: BaseException | None, is_orderly: bool) -> None:
         if self._running:
             self._thread.check()
-        losses_before = self._losses.added if self._running else 0
         try:
             if self._running:
                 self._is_stopping = True
@@ -231,10 +238,14 @@ class Producer(Transactional):
                     await self._transactions.stop()
                 if flush:
                     await self._flush_to_end(is_orderly=is_orderly, before_rest=self._refuse_records)
+        except BaseException as error:
+            ending = error
+            raise
         finally:
+            self._earlier_exception = None
             await self._close()
             if flush:
-                self._losses.raise_at_end(ending, has_given_up=self._losses.added > losses_before)
+                self._losses.raise_at_end(ending)
             else:
                 self._losses.report()
 
@@ -258,6 +269,7 @@ class Producer(Transactional):
     ) -> None:
         """After an exception, the flush ends once it has made no progress for 10 s. Raises like `stop`."""
         if error is None:
+            self._earlier_exception = sys.exception()
             await self.stop()
         else:
             await self._stop(flush=True, ending=error, is_orderly=False)
@@ -361,8 +373,11 @@ class Producer(Transactional):
         if delivery is None:
             record = checked_record(key, value, self._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
             delivery = self._send_slowly(topic, partition, record)
-        if (outputs := _watching()) and delivery.outcome.outputs is not outputs:
-            self._count_among(outputs, delivery.outcome)
+        outcome = delivery.outcome
+        if (task := self._current_task()) is not outcome.sender:
+            outcome.sent_by(task, delivery.index, self._senders)
+        if (outputs := _watching()) and outcome.outputs is not outputs:
+            self._count_among(outputs, outcome)
         return delivery
 
     def _send_slowly(self, topic: str, partition: int | None, record: RecordFields) -> Delivery[RecordMetadata]:
@@ -370,6 +385,7 @@ class Producer(Transactional):
         self._check(topic, partition, size_bytes)
         self._accumulator.reserve(size_bytes)
         delivery: Delivery[RecordMetadata] = LazyDelivery.of(Pending(self._loop))
+        delivery.outcome.sent_by(self._current_task(), 0, self._senders)
         self._routing.take(topic, partition, record, size_bytes, delivery)
         return delivery
 
@@ -393,21 +409,25 @@ class Producer(Transactional):
         record = checked_record(key, value, self._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
         size_bytes = estimated_size(record[0], record[1], record[3])
         self._check_running()
-        route = self._routes.get(topic)
+        route, sent_at = self._routes.get(topic), self._senders.now
         future: asyncio.Future[RecordMetadata] = self._loop.create_future()
         if route is None or size_bytes > self._record_bytes_max or not self._accumulator.reserve_now(size_bytes):
             self._check(topic, partition, size_bytes)
             await self._reserve_when_free(size_bytes)
             self._routing.take(topic, partition, record, size_bytes, future)
-            return await future
+        else:
+            try:
+                queue = route.queue(record[0], size_bytes) if partition is None else route.lane_of(partition)
+            except BaseException:
+                self._accumulator.release(size_bytes)
+                raise
+            if self._accumulator.append(queue, record, size_bytes, future):
+                self._sender.wake_awaited(queue)
         try:
-            queue = route.queue(record[0], size_bytes) if partition is None else route.lane_of(partition)
-        except BaseException:
-            self._accumulator.release(size_bytes)
+            return await future
+        except ApiError as error:
+            self._senders.see(self._current_task(), error, sent_at=sent_at)
             raise
-        if self._accumulator.append(queue, record, size_bytes, future):
-            self._sender.wake_awaited(queue)
-        return await future
 
     async def send_batch(
         self, topic: str, values: Sequence[bytes], *, partition: int | None = None, timestamp_ms: int | None = None
@@ -439,6 +459,7 @@ class Producer(Transactional):
             self._router.track((topic,))
             queue = accumulator.queue(TopicPartition(topic, partition))
         bulk = BulkDelivery(queue.topic_partition, len(values), None if self._transactions else self._losses)
+        bulk.sent_by(self._current_task(), 0, self._senders)
         self._count_among(_watching(), bulk)
         step = records_per_chunk(len(values), total_bytes, self._batch_size)
         for first in range(0, len(values), step):

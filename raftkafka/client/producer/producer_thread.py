@@ -142,16 +142,15 @@ class ProducerThread:
         """Raises RecordsLostError."""
         self.check_caller()
         self._submit(partial(self._flush, is_orderly=is_orderly)).result()
-        self._losses.raise_at_end(None, has_given_up=True)
+        self._losses.raise_at_end(None)
 
     def stop(self, ending: BaseException | None, *, is_orderly: bool) -> None:
         """Raises as `Losses.raise_at_end`."""
         with self._sending:
             self._is_accepting = False
-        losses_before = self._losses.added
         self._submit(partial(self._stop, is_orderly=is_orderly))
         self._thread.join()
-        self._losses.raise_at_end(ending, has_given_up=self._losses.added > losses_before)
+        self._losses.raise_at_end(ending)
 
     def stop_soon(self) -> None:
         """Flush and stop in the background. The garbage collector may call this in any thread."""

@@ -48,7 +48,7 @@ def test_a_loss_is_reported_once_and_stands_until_it_is_forgotten():
     assert (known.report().count, known.report(), known.error().count) == (1, None, 1)
     known.add(loss(2))
     known.forget_raised()
-    assert (known.error().count, known.report().count, known.added) == (2, 2, 2)
+    assert (known.error().count, known.report().count) == (2, 2)
 
 
 def test_old_losses_become_one_sum_without_those_that_the_program_knows(monkeypatch):
@@ -65,15 +65,24 @@ def test_old_losses_become_one_sum_without_those_that_the_program_knows(monkeypa
     assert losses_of(*[loss(1, handled=1) for _ in range(7)]).error() is None
 
 
-def test_an_earlier_loss_does_not_replace_a_cancellation_or_an_exit():
-    for ending, has_given_up in ((None, False), (KeyError(), False), (SystemExit(), True)):
-        known = losses_of(loss(1))
-        with pytest.raises(RecordsLostError):
-            known.raise_at_end(ending, has_given_up=has_given_up)
-        known.raise_at_end(ending, has_given_up=has_given_up)
-    for ending in (asyncio.CancelledError(), SystemExit()):
-        losses_of(loss(1)).raise_at_end(ending, has_given_up=False)
-        assert "1 record was not acknowledged" in ending.__notes__[0]
+@pytest.mark.parametrize("kind", [KeyError, asyncio.CancelledError, SystemExit])
+def test_a_loss_is_a_note_on_the_exception_that_ends_the_program(kind, caplog):
+    known, ending = losses_of(loss(1)), kind()
+    for _ in range(2):
+        known.raise_at_end(ending)
+    assert ending.__notes__ == ["RecordsLostError: TOPIC_AUTHORIZATION_FAILED: 1 record was not acknowledged: no right"]
+    assert [each.levelname for each in caplog.records] == ["ERROR"]
+
+
+def test_a_good_end_logs_the_known_losses_and_raises_the_others_once(caplog, monkeypatch):
+    monkeypatch.setattr(losses, "LOSSES_MAX", 2)
+    seen = loss(2)
+    seen.is_known = True
+    known = losses_of(seen, loss(1), loss(4), loss(8), loss(16))
+    with pytest.raises(RecordsLostError, match="29 records"):
+        known.raise_at_end(None)
+    known.raise_at_end(None)
+    assert [(each.levelname, "2 records" in each.message) for each in caplog.records] == [("ERROR", True)]
 
 
 def test_a_context_belongs_once_to_each_open_reader():

@@ -48,7 +48,7 @@ async def test_an_exception_flushes_and_goes_on(cluster, kind):
 
 @pytest.mark.usefixtures("impatient")
 @pytest.mark.parametrize("topic", ["leaderless", "unknown"])
-async def test_after_an_exception_the_flush_is_short_and_its_loss_is_raised(cluster, topic):
+async def test_after_an_exception_the_flush_is_short_and_its_loss_is_a_note(cluster, topic, caplog):
     cluster.add_topic("leaderless", -1)
 
     async def fail() -> None:
@@ -57,11 +57,34 @@ async def test_after_an_exception_the_flush_is_short_and_its_loss_is_raised(clus
             raise KeyError
 
     futures = []
-    with pytest.raises(RecordsLostError, match="3 records were not acknowledged") as raised:
+    with pytest.raises(KeyError) as raised:
         await fail()
-    assert (raised.value.count, raised.value.code) == (3, ErrorCode.REQUEST_TIMED_OUT)
-    assert isinstance(raised.value.__context__, KeyError)
-    assert futures[0].exception() is raised.value.__cause__
+    [note], [logged] = raised.value.__notes__, caplog.records
+    assert note.startswith("RecordsLostError: REQUEST_TIMED_OUT: 3 records were not acknowledged")
+    assert (logged.levelname, f"RecordsLostError: {logged.message}") == ("ERROR", note)
+    assert futures[0].exception().code is ErrorCode.REQUEST_TIMED_OUT
+
+
+@pytest.mark.usefixtures("impatient")
+async def test_a_timeout_during_the_last_flush_stays_a_timeout(cluster, caplog):
+    with pytest.raises(TimeoutError):
+        async with asyncio.timeout(0.01), producer_of(cluster) as producer:
+            producer.send("unknown", b"x").cancel()
+    assert "1 record was not acknowledged" in caplog.text
+
+
+@pytest.mark.parametrize("end", ["stop", "async with"])
+async def test_a_producer_that_runs_within_an_except_block_raises_its_loss(cluster, end):
+    cluster.add_topic("t", 1)
+    refuse_all(cluster)
+    producer = producer_of(cluster)
+    try:
+        raise KeyError
+    except KeyError:
+        await producer.start()
+        producer.send("t", b"x").cancel()
+        with pytest.raises(RecordsLostError):
+            await (producer.stop() if end == "stop" else producer.__aexit__(None, None, None))
 
 
 async def test_a_cancellation_during_the_last_flush_loses_nothing(cluster):
@@ -110,14 +133,54 @@ async def test_stop_raises_the_failures_that_no_future_has_passed_on(cluster, ho
 
 
 @pytest.mark.parametrize("method", ["send", "send_and_wait"])
-async def test_a_record_that_is_awaited_does_not_excuse_its_neighbor(cluster, method):
+@pytest.mark.parametrize("is_known", [True, False])
+async def test_a_failure_that_a_task_has_seen_excuses_its_own_records_and_not_a_neighbor(cluster, method, is_known):
+    async def send_elsewhere() -> None:
+        ignored.append(producer.send("t", b"of another task"))
+
     cluster.add_topic("t", 1)
     refuse_all(cluster)
-    producer = producer_of(cluster)
+    producer = producer_of(cluster, linger_ms=60_000)
     await producer.start()
-    ignored = producer.send("t", b"ignored")
+    if is_known:
+        await producer.partitions_for("t")
+    ignored = [producer.send("t", b"before")]
+    await asyncio.create_task(send_elsewhere())
+    ignored.append(producer.send("t", b"after"))
+    flushing = asyncio.create_task(producer.flush())
     with pytest.raises(ApiError):
         await getattr(producer, method)("t", b"awaited")
+    await flushing
+    with pytest.raises(RecordsLostError, match="1 record was"):
+        await producer.stop()
+    assert all(each.exception() for each in ignored)
+
+
+async def test_a_program_that_stops_at_its_first_failed_future_ends_without_an_error(cluster, caplog):
+    cluster.add_topic("t", 1, 2)
+    refuse_all(cluster)
+    async with producer_of(cluster, batch_size=0, max_in_flight_requests_per_connection=1) as producer:
+        futures = [producer.send("t", b"x", partition=at % 2) for at in range(6)]
+        with pytest.raises(ApiError):
+            await futures[0]
+    assert [(each.levelname, "5 records" in each.message) for each in caplog.records] == [("ERROR", True)]
+    assert all(each.exception() for each in futures)
+
+
+@pytest.mark.parametrize("other", ["has failed before", "is sent afterwards", "fails differently"])
+async def test_a_seen_failure_excuses_no_other_failure(cluster, other):
+    cluster.add_topic("t", 1)
+    refuse_all(cluster)
+    producer = producer_of(cluster, partitioner=lambda key, count: int(key))
+    await producer.start()
+    if other != "is sent afterwards":
+        ignored = producer.send("t", b"x", key=b"0" if other == "has failed before" else b"no number")
+    if other == "has failed before":
+        await producer.flush()
+    with pytest.raises(ApiError):
+        await producer.send("t", b"x", partition=0)
+    if other == "is sent afterwards":
+        ignored = producer.send("t", b"x", partition=0)
     with pytest.raises(RecordsLostError, match="1 record was"):
         await producer.stop()
     assert ignored.exception()
