@@ -18,7 +18,7 @@ from tests.compatibility.fill import LOAD, LOAD_GROUP, PROPERTIES, SESSION_ZNODE
 from tests.compatibility.raising import raise_level, restart
 from tests.compatibility.raw_batches import following, header
 from tests.compatibility.raw_state import STATE_FILE
-from tests.compatibility.release import FIRST_RELEASE, PREVIOUS_RELEASE
+from tests.compatibility.release import FIRST_RELEASE, PREVIOUS_RELEASE, RELEASE_0_4_0
 from tests.support.cluster_fixtures import ClusterFactory
 from tests.support.clusters import Cluster, _free_port
 
@@ -29,9 +29,9 @@ class Opened(NamedTuple):
     zookeeper_port: int
 
 
-def _marked(archive: Archive, commit: str) -> pytest.ParameterSet:
-    """CI opens only the data of `commit` that need recovery."""
-    in_ci = archive.state == "killed" and commit.startswith(archive.path.parent.name)
+def _marked(archive: Archive, *commits: str) -> pytest.ParameterSet:
+    """CI opens only the data of `commits` that need recovery."""
+    in_ci = archive.state == "killed" and any(each.startswith(archive.path.parent.name) for each in commits)
     return pytest.param(archive, marks=() if in_ci else pytest.mark.release, id=str(archive))
 
 
@@ -86,7 +86,7 @@ async def test_frozen_data_opens_whole_takes_more_and_opens_again(opened: Opened
 
 @pytest.mark.integration
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("archive", [_marked(each, PREVIOUS_RELEASE) for each in ARCHIVES])
+@pytest.mark.parametrize("archive", [_marked(each, RELEASE_0_4_0, PREVIOUS_RELEASE) for each in ARCHIVES])
 async def test_frozen_data_stays_whole_at_the_highest_level(opened: Opened, archive: Archive) -> None:
     """The first restart comes at once, while the nodes may be between the formats."""
     cluster = opened.cluster

@@ -16,8 +16,10 @@ from tests.support.clusters import PATIENCE_S, eventually
 
 pytestmark = pytest.mark.integration
 
+LATER_RELEASES = ("aa6e1b9", "74cd462", "381ae1d")
 
-@pytest.fixture(params=["461d662", *[pytest.param(each, marks=pytest.mark.release) for each in ("aa6e1b9", "74cd462")]])
+
+@pytest.fixture(params=["461d662", *[pytest.param(each, marks=pytest.mark.release) for each in LATER_RELEASES]])
 async def cluster(new_cluster, request):
     made = new_cluster(1, PROPERTIES)
     Archive(FROZEN / request.param / "overdue.tar.xz").unpack(made.directory)
