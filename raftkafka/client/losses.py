@@ -7,6 +7,7 @@ their failure has reached the program. So a committed input has its output, howe
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 from contextvars import ContextVar
 from typing import Final, Protocol
 
@@ -82,9 +83,20 @@ class Losses:
         if (error := _report([each for each in self._losses if each.is_known])) is not None:
             _log.error("%s", error)
 
+    @property
+    def has_raised(self) -> bool:
+        return any(each.is_raised and each.count for each in self._losses)
+
     def forget_raised(self) -> None:
+        self._forget(lambda loss: loss.is_raised)
+
+    def forget_known(self) -> None:
+        self._log_known()
+        self._forget(lambda loss: loss.is_known)
+
+    def _forget(self, is_accepted: Callable[[Loss], bool]) -> None:
         count = len(self._losses)  # the thread of a producer may be adding one
-        self._losses[:count] = [each for each in self._losses[:count] if not each.is_raised]
+        self._losses[:count] = [each for each in self._losses[:count] if not is_accepted(each)]
 
 
 def note_loss(ending: BaseException, error: RecordsLostError) -> None:
@@ -121,12 +133,32 @@ class Sends(Protocol):
         """Wait until the records that belong to `outputs` are acknowledged or have failed."""
 
 
+class TransactionOutcome:
+    """How one transaction ends. `is_committed` is None until that is known."""
+
+    def __init__(self) -> None:
+        self.is_committed: bool | None = None
+        self.on_commit: list[Callable[[], None]] = []
+
+    def decide(self, *, is_committed: bool) -> None:
+        self.is_committed = is_committed
+        callbacks, self.on_commit = self.on_commit, []
+        for callback in callbacks if is_committed else ():
+            callback()
+
+
 class Outputs:
     """The records that the reader of one consumer, or one job of a worker, has sent."""
 
     def __init__(self) -> None:
         self.losses = Losses()
         self.is_closed = False
+        self.is_crowded = False
+        """A producer has filled half of its buffer. `run` and `batch` then `flush` before they take more records."""
+        self.handlers = 0
+        """How many handlers or `batch` blocks may be at work. `send` cannot wait, so each may overdraw the buffer."""
+        self.transactions: dict[str, TransactionOutcome] = {}
+        """The last transaction with such records, for each transactional id."""
         self._producers: dict[Sends, None] = {}
 
     def watch_this_context(self) -> None:
@@ -144,10 +176,15 @@ class Outputs:
     def has_any(self) -> bool:
         return bool(self._producers)
 
-    async def confirm(self) -> None:
-        """Wait for the records so far. Raises RecordsLostError."""
+    async def flush(self) -> None:
+        """Wait until each record so far is acknowledged or has failed."""
         for producer in list(self._producers):
             await producer._flush_outputs(self)
+        self.is_crowded = False
+
+    async def confirm(self) -> None:
+        """`flush`, and raise RecordsLostError if a record is lost."""
+        await self.flush()
         if (error := self.losses.error()) is not None:
             raise error
 

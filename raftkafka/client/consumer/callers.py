@@ -1,4 +1,7 @@
-"""Tells a consumer which code has called it. Layer 3.
+"""Tells a consumer which code has called `poll` or `async for`, and how that code has ended. Layer 3.
+
+This is the only module that inspects frames and bytecode. It guesses, and stays only because programs of release 0.5.0
+would lose records without it. Do not extend it, and promise nothing of it. It rests while `run` or `batch` reads.
 
 `asyncio.wait_for`, `shield` and `gather` run a coroutine in a task of their own. That task shows neither the exception
 nor the cancellation of the task that waits for it. So the caller is noted at the call, before the coroutine runs.
@@ -60,15 +63,25 @@ class Caller(NamedTuple):
 class Callers:
     """`reader` has made the last read. `latest` has called the method that is beginning, which must look at once."""
 
-    __slots__ = ("_outputs", "latest", "reader", "reader_has_raised")
+    __slots__ = ("_outputs", "is_in_use", "latest", "reader", "reader_has_raised")
 
     def __init__(self, outputs: Outputs) -> None:
         self._outputs = outputs
         self.reader = self.latest = Caller()
         self.reader_has_raised = False
         """As far as the latest caller could see."""
+        self.is_in_use = False
+        """The last read was a `poll` or an `async for`."""
+
+    def rest(self) -> None:
+        self.reader = self.latest = Caller()  # a frame keeps the program's variables alive
+        self.reader_has_raised = self.is_in_use = False
+
+    def here(self) -> Caller:
+        return self.now(sys._getframe())
 
     def now(self, frame: FrameType | None) -> Caller:
+        self.is_in_use = True
         loop = _get_running_loop()
         task = None if loop is None else current_task(loop)
         self._outputs.watch_this_context()
@@ -98,20 +111,34 @@ class _HasCallers(Protocol):
 
 
 def notes_caller(method: _Method) -> _Method:
-    """For a coroutine method, which finds its caller in `self._callers.latest` until it first waits."""
+    """For a coroutine method, which finds its caller in `self._callers.latest` until it first waits.
 
+    Unless the consumer polls, that has only the exception that is being handled.
+    """
+    return _noting(method, polls=False)
+
+
+def notes_poller(method: _Method) -> _Method:
+    """Like `notes_caller`, for a method that polls."""
+    return _noting(method, polls=True)
+
+
+def _noting(method: _Method, *, polls: bool) -> _Method:
     def call(self: _HasCallers, /, *arguments: Any, **options: Any) -> Coroutine[Any, Any, Any]:
         callers = self._callers
         if callers is None:
             return method(self, *arguments, **options)
-        work, frame = partial(method, self, *arguments, **options), sys._getframe(1)
+        work = partial(method, self, *arguments, **options)
+        if not (polls or callers.is_in_use):
+            return _on_behalf_of(Caller(exception=sys.exception()), callers, work)
+        frame = sys._getframe(1)
         return _on_behalf_of(callers.now(frame), callers, work, can_wait=_can_wait(frame.f_code))
 
     return _in_place_of(method, call)
 
 
 def notes_reader(method: _Method) -> _Method:
-    """Like `notes_caller`, for `__anext__`. As long as the same coroutine reads, it costs a third."""
+    """Like `notes_poller`, for `__anext__`. As long as the same coroutine reads, it costs a third."""
 
     def call(self: _HasCallers) -> Coroutine[Any, Any, Any]:
         callers = self._callers

@@ -2,7 +2,7 @@
 
 Invariant: a partition's position is the offset after the last record returned, unless a `seek` or a reset moved it.
 Leader changes are invisible to the application. Automatic commits cover only records that the application has
-finished (`last_read`, `dispatch`), and whose outputs are acknowledged (`client.losses`).
+finished, and whose outputs are acknowledged (`client.losses`). Only a seek goes behind a commit.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ from raftkafka.client.consumer.reading import Reading
 from raftkafka.client.consumer.slices import Slices
 from raftkafka.client.types import (
     OffsetAndMetadata,
+    RecordsLostError,
     TopicPartition,
     TransactionalWriter,
 )
@@ -42,10 +43,12 @@ from raftkafka.model.ids import GroupId, TimestampMs
 
 if TYPE_CHECKING:
     # Group support is imported only with a `group_id`: most consumers that commands start have none.
+    from raftkafka.client.consumer.dispatch import Dispatch
     from raftkafka.client.consumer.group.assignment import Participation
     from raftkafka.client.consumer.group.assignors.values import Assignor
     from raftkafka.client.consumer.group.listener import ConsumerRebalanceListener
     from raftkafka.client.consumer.group.settings import GroupSettings
+    from raftkafka.client.consumer.unfinished import OpenBatch
 
 _log = logging.getLogger("raftkafka.client")
 
@@ -58,9 +61,9 @@ _ISOLATION_LEVELS: Final[Mapping[str, int]] = {"read_uncommitted": 0, "read_comm
 class Consumer(Reading):
     """Use `async with Consumer(...)`, or `start` and `stop`, inside a running event loop; one task reads at a time.
 
-    Names and defaults are Kafka's; times are in milliseconds and sizes in bytes. There are three ways to read: records
-    (`run`, `poll`, `async for`), values only (`poll_values`, several times faster), and undecoded record batches
-    (`poll_batches`).
+    Names and defaults are Kafka's; times are in milliseconds and sizes in bytes. `run` and `batch` know which records
+    are finished, and commit only those. With `poll` and `async for`, a record counts as processed at the next read, as
+    in Kafka. That also holds for `poll_values`, which is several times faster, and for the undecoded `poll_batches`.
 
     If `client_rack` matches a `broker.rack` and the brokers have a `replica.selector.class`, the consumer reads from
     the replica in that rack (KIP-392). All assignors except `roundrobin` prefer partitions with a replica in the
@@ -177,6 +180,8 @@ class Consumer(Reading):
                 remote_assignor=group_remote_assignor,
             )
         self._is_entered = False
+        self._commit_error: BaseException | None = None
+        """Why the last `commit` has failed. Handling this exception says nothing about the records."""
 
     async def start(self) -> None:
         if self._running:
@@ -193,18 +198,18 @@ class Consumer(Reading):
         )
         self._fetcher = Fetcher(router=self._router, settings=self._settings, random=self._random)
         self._slices = Slices()
+        self._outputs = losses.Outputs()
         if self._group_settings is not None:
             from raftkafka.client.consumer.group.assignment import Participation
 
-            outputs = losses.Outputs()
-            self._callers = Callers(outputs)
+            self._callers = Callers(self._outputs)
             self._last_read = LastRead(self._callers)
             self._group = Participation(
                 router=self._router,
                 fetcher=self._fetcher,
                 settings=self._group_settings,
                 random=self._random,
-                outputs=outputs,
+                outputs=self._outputs,
                 client_rack=self._client_rack,
                 may_block=self._has_sockets,
             )
@@ -215,33 +220,36 @@ class Consumer(Reading):
     async def stop(self) -> None:
         """Commit the positions if auto-commit is on, then leave the group.
 
-        The last read is left out unless its reader has ended in good order: without an exception or a cancellation, and
-        not in a task that is still at work.
+        Unfinished records are left out. So are those of the last poll, while an exception is being handled.
         """
-        await self._stop(has_failed=False)
+        await self._stop(None)
 
-    async def _stop(self, *, has_failed: bool) -> None:
+    async def _stop(self, error: BaseException | None) -> None:
         if not self._running:
             return
         self._router.thread.check()
-        self._end_last_read(has_failed=has_failed)
+        self._end_last_read(error)
         self._is_stopping, self._rest_of_batch = True, iter(())
         try:
+            if self._batch is not None:
+                self._batch.rewind()
             if self._dispatch is not None:
                 await self._dispatch.close()
             if self._group is not None and self._running:
                 await self._router.start()
-                await self._group.close(losses.ENDING_TIMEOUT_S if has_failed else inf)
+                await self._group.close(inf if error is None else losses.ENDING_TIMEOUT_S)
         finally:
             if self._running:
-                self._running = False
+                self._running, self._commit_error = False, None
+                self._outputs.close()
                 await self._fetcher.stop()
                 await self._router.stop()
                 self._fetcher.arrived.set()  # wake waiting readers
 
-    def _end_last_read(self, *, has_failed: bool = False) -> None:
-        if self._callers is not None and self._last_read is not None:
-            self._last_read.end(self._callers.latest, has_failed=has_failed)
+    def _end_last_read(self, error: BaseException | None = None) -> None:
+        if self._group is not None and self._callers is not None and self._last_read is not None:
+            is_orderly = self._last_read.end(self._callers.latest, error)
+            self._group.committer.end(is_orderly=is_orderly and self._dispatch is None and self._batch is None)
 
     def _abandoned(self) -> None:
         if self._group_settings is not None and not self._is_entered and not self._is_stopping:
@@ -260,9 +268,14 @@ class Consumer(Reading):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """After an exception, the records of the last read count as unprocessed and are not committed."""
+        """After an exception, the records of the last poll count as unprocessed, unless a commit has covered them."""
         self._is_entered = False
-        await self._stop(has_failed=error is not None)
+        try:
+            await self._stop(error)
+        except RecordsLostError as loss:  # from the commit of a listener
+            if error is None:
+                raise
+            losses.note_loss(error, loss)
 
     # What to read
 
@@ -335,8 +348,11 @@ class Consumer(Reading):
     async def commit(self, offsets: Mapping[TopicPartition, int | OffsetAndMetadata] | None = None) -> None:
         """Commit these offsets, by default the positions of all assigned partitions.
 
-        During a `run`, the positions are those of the finished records. While an exception is being handled, they leave
-        out the last read, which is committed when the consumer reads again.
+        The commit is final: only a seek, or offsets that the program gives, go behind it.
+
+        With `run` and `batch`, the positions are those of the finished records, and of the handler or block that calls
+        this. In an `except` or `finally` block, the unfinished records count only once the program reads again or ends
+        in good order.
 
         Raises:
             RecordsLostError: records that the reader has sent have failed, and no future has passed that on.
@@ -350,25 +366,35 @@ class Consumer(Reading):
         group = self._needed_group("commit")
         assert self._callers is not None
         assert self._last_read is not None
-        caller, later = self._callers.latest, None
-        places = self._chosen(group, offsets)
-        if offsets is None and self._dispatch is None and self._last_read.is_interrupted(caller):
-            places, later = group.positions(), places
+        committer, caller, work = group.committer, self._callers.latest, self._work()
+        failure = None if caller.exception in (work.earlier_exception, self._commit_error) else caller.exception
+        is_interrupted = offsets is None and (failure is not None or self._last_read.is_abandoned)
+        if is_interrupted:
+            pending = committer.positions()
+            committer.postpone(work.of_caller(), after_error=isinstance(failure, Exception))
+            self._last_read.committer = caller
+        elif offsets is None:
+            pending = committer.positions(including=work.of_caller())
+        else:
+            pending = committer.given(_places(offsets))
+            committer.postponed.remove(pending.choices)
+        pending.accepts_known_losses = committer.is_polled and failure is None and not is_interrupted
         try:
-            await group.commit(places, timeout_s=self._api_timeout_s, later=later)
+            await committer.commit(pending, timeout_s=self._api_timeout_s)
         except ApiError as error:
-            self._last_read.commit_error = None if later else error
+            self._commit_error = None if is_interrupted else error
             raise
 
-    def _chosen(
-        self, group: Participation, offsets: Mapping[TopicPartition, int | OffsetAndMetadata] | None
-    ) -> dict[TopicPartition, OffsetAndMetadata]:
-        return group.positions(with_unfinished=self._dispatch is None) if offsets is None else _places(offsets)
+    def _work(self) -> Dispatch | OpenBatch | LastRead:
+        """What has the unfinished records."""
+        assert self._last_read is not None
+        return self._dispatch or self._batch or self._last_read
 
     async def _commit_in_transaction(
         self,
         offsets: Mapping[TopicPartition, int | OffsetAndMetadata] | None,
         writer: TransactionalWriter,
+        outcome: losses.TransactionOutcome,
         *,
         timeout_s: float,
     ) -> bool:
@@ -382,9 +408,17 @@ class Consumer(Reading):
             raise ConfigurationError(
                 "offsets in a transaction need a consumer with enable_auto_commit=False: otherwise they are also committed outside the transaction"
             )
-        places = self._chosen(group, offsets)
-        await group.commit(places, timeout_s=timeout_s, writer=writer)
-        return bool(places)
+        if offsets is None:
+            own = self._work().of_caller()
+            # Another handler may have its record in another transaction, which this one must not overwrite.
+            others = self._dispatch.busy if own and self._dispatch is not None else ()
+            partitions = [each for each, state in self._fetcher.states.items() if state in own or state not in others]
+            pending = group.committer.positions(partitions, including=own)
+        else:
+            pending = group.committer.given(_places(offsets))
+        is_sent = await group.commits.commit(pending, timeout_s=timeout_s, writer=writer)
+        outcome.on_commit.append(pending.answered)
+        return is_sent
 
     async def seek_to_committed(self, *partitions: TopicPartition) -> None:
         """Seek these partitions (default: all assigned) to their committed offsets. Use after an aborted transaction.
@@ -396,6 +430,7 @@ class Consumer(Reading):
             state = self._fetcher.states.get(each)
             if state is None:
                 continue  # no longer assigned
+            state.unsettle()
             if place is not None:
                 state.seek(place.offset)
                 state.buffered.epoch = place.leader_epoch

@@ -1,24 +1,27 @@
 """Calls a handler for each record of a consumer, for several partitions at once. Layer 3.
 
 Invariants: a partition has at most one running handler, so its order holds. The handler's record is `unfinished` until
-the handler returns, and no commit covers it. The member gives up no partition while its handler runs.
+the handler returns, and only a commit of that handler covers it. The member gives up no partition while its handler
+runs. No handler starts while the handlers' producers lack room.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
+import sys
 from collections.abc import Callable, Collection
 from concurrent.futures import Future
+from contextvars import ContextVar
 from functools import partial
 from typing import Final
 
-from raftkafka.client.consumer.callers import Caller
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import new_record
 from raftkafka.client.consumer.fetcher import Fetcher
 from raftkafka.client.consumer.slices import Slices
 from raftkafka.client.handlers import HandlerThreads, complete, in_own_context, is_async
+from raftkafka.client.losses import Outputs
 from raftkafka.client.types import ConsumerRecord, TopicPartition
 
 _log = logging.getLogger("raftkafka.client")
@@ -43,10 +46,16 @@ class Dispatch:
         concurrency: int,
         overdue_s: float,
         threads: dict[TopicPartition, Future[object]],
+        outputs: Outputs,
     ) -> None:
         self.is_draining = False
         self.error: BaseException | None = None
         """The first exception of a handler. It drains the run."""
+        self.earlier_exception: BaseException | None = None
+        """What the program is handling around its event loop, which every handler sees."""
+        self._outputs = outputs
+        self._making_room: asyncio.Task[None] | None = None
+        self._handled: ContextVar[ConsumerRecord] = ContextVar("raftkafka.client.handled")
         self._fetcher = fetcher
         self._handler = handler
         self._concurrency = concurrency
@@ -55,8 +64,8 @@ class Dispatch:
         self._threads = None if is_async(handler) else HandlerThreads()
         self._loop = asyncio.get_running_loop()
         self._slices = Slices()
-        task = asyncio.current_task()
-        self._owner = Caller(task, cancellations=0 if task is None else task.cancelling())
+        self._owner = asyncio.current_task()
+        self._cancellations_before = self._cancellations()
         self._is_closed = False
         self._turns: dict[PartitionFetch, asyncio.Task[None]] = {}
         self._leaving: Collection[TopicPartition] = ()
@@ -70,7 +79,21 @@ class Dispatch:
         """An exit or a KeyboardInterrupt does not wait for the other handlers."""
         return self.is_draining and (not self._turns or not isinstance(self.error, Exception | None))
 
+    def of_caller(self) -> Collection[PartitionFetch]:
+        """The partition of the running handler that calls this, itself or through a task or thread that it starts."""
+        if (record := self._handled.get(None)) is None:
+            return ()
+        return [
+            state
+            for state in self._turns
+            if state.topic_partition == record[:2] and 0 <= state.unfinished <= record.offset
+        ]
+
     def start_turns(self) -> None:
+        if self._outputs.is_crowded:
+            if self._making_room is None and not self.is_draining:
+                self._making_room = self._loop.create_task(self._make_room())
+            return
         for state in self._fetcher.readable():
             if self.is_draining or len(self._turns) >= self._concurrency:
                 return
@@ -78,6 +101,14 @@ class Dispatch:
                 self._fetcher.last_in_turn(state)
                 self._turns[state] = task = self._loop.create_task(self._take_turn(state))
                 task.add_done_callback(partial(self._end_turn, state))
+
+    async def _make_room(self) -> None:
+        """It is no part of a turn, so that neither a drain nor a rebalance waits for it."""
+        try:
+            await self._outputs.flush()
+        finally:
+            self._making_room = None
+            self._fetcher.arrived.set()
 
     def drain(self) -> None:
         self.is_draining = True
@@ -99,6 +130,9 @@ class Dispatch:
         self.drain()
         was_closed, self._is_closed = self._is_closed, True
         others = []
+        if self._making_room is not None:
+            self._making_room.cancel()
+            others.append(self._making_room)
         for state, task in list(self._turns.items()):
             state.rewind()
             if task is asyncio.current_task():
@@ -114,6 +148,7 @@ class Dispatch:
 
     async def _take_turn(self, state: PartitionFetch) -> None:
         time, task = self._loop.time, self._turns[state]
+        self.earlier_exception, outputs = sys.exception(), self._outputs
         ends_at = time() + TURN_S
         watchdog = self._loop.call_later(TURN_S + self._overdue_s, self._report_overdue, state)
         try:
@@ -124,12 +159,12 @@ class Dispatch:
                 if (record := state.take(state.buffered.take_record)) is not None:
                     await self._handle(state, new_record(state.topic_partition + record))
                 # A task group can leave the task marked as cancelled, so that mark alone proves nothing.
-                if self._is_closed or (task.cancelling() and self._owner.was_cancelled):
+                if self._is_closed or (task.cancelling() and self._cancellations() > self._cancellations_before):
                     break  # the handler has swallowed the cancellation, and may not have finished
                 state.unfinished = -1
                 if (now := time()) >= self._slices.ends_at:
                     await self._slices.rest()
-                if record is None or now >= ends_at or task.cancelling():
+                if record is None or now >= ends_at or outputs.is_crowded or task.cancelling():
                     break
         except asyncio.CancelledError as error:
             if not self.is_draining:  # the handler has awaited something that was cancelled
@@ -140,7 +175,12 @@ class Dispatch:
             watchdog.cancel()
             state.rewind()
 
+    def _cancellations(self) -> int:
+        """How often the task in `run` is being cancelled."""
+        return 0 if self._owner is None else self._owner.cancelling()
+
     async def _handle(self, state: PartitionFetch, record: ConsumerRecord) -> None:
+        self._handled.set(record)
         if self._threads is None:
             await in_own_context(complete(self._handler(record)))
         else:

@@ -33,6 +33,8 @@ class PartitionFetch:
         "preferred",
         "preferred_until",
         "reset_to",
+        "seeks",
+        "settled",
         "topic_partition",
         "tried_epoch",
         "unfinished",
@@ -48,10 +50,14 @@ class PartitionFetch:
         """The offset of the last seek or reset; -1 if reading resumed at a committed offset."""
         self.unfinished = -1
         """The position before the records that the application may still be working on; -1 if there are none."""
+        self.settled = -1
+        """The offset of the last commit, or where reading began after the last seek. Only a seek goes behind it."""
+        self.seeks = 0
+        """Counts the calls of `unsettle`."""
         self.is_sought = False
         """The application has set the position, and no fetch has confirmed it yet."""
         self.generation = 0
-        """Counts seeks, so that responses to earlier requests can be discarded."""
+        """Counts all moves of the position, so that responses to earlier requests can be discarded."""
         self.reset_to: TimestampMs | None = None
         self.looking_up = False
         self.in_flight = False
@@ -80,7 +86,20 @@ class PartitionFetch:
         self.preferred = NO_NODE
         self.leader_only_until = until
 
+    @property
+    def finished(self) -> int:
+        """The position after the finished records. A commit finishes those that it covers."""
+        position = self.buffered.position
+        return position if self.unfinished < 0 else min(max(self.unfinished, self.settled), position)
+
+    def unsettle(self) -> None:
+        """The application seeks, or the log no longer has the position. Earlier commits then bind no more."""
+        self.settled = -1
+        self.seeks += 1
+
     def seek(self, offset: int) -> None:
+        if self.settled < 0:
+            self.settled = offset
         self.generation += 1
         self.fetch_offset = offset
         self.reset_to = None
@@ -92,8 +111,14 @@ class PartitionFetch:
 
     def rewind(self) -> None:
         """Go back before the unfinished records, if there are any."""
-        if self.unfinished >= 0:
-            self.seek(self.unfinished)
+        if self.finished < self.buffered.position:
+            self.seek(self.finished)
+        self.unfinished = -1
+
+    def go_back(self) -> None:
+        """Go back to the settled offset."""
+        if 0 <= self.settled < self.buffered.position:
+            self.seek(self.settled)
 
     def take(self, take: Callable[[], _Taken]) -> _Taken | None:
         """Call a method of `buffered`. If decoding fails, set `error`; the read after it fetches again.

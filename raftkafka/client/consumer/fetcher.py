@@ -121,6 +121,7 @@ class Fetcher:
         wanted = list(dict.fromkeys(partitions))
         for gone in self.states.keys() - set(wanted):
             state = self.states.pop(gone)
+            state.unsettle()
             state.seek(-1)
             self._filled.pop(state, None)
         for tp in wanted:

@@ -34,6 +34,7 @@ class Positions(ABC):
         if offset < 0:
             raise ValueError(f"offset {offset} is negative")
         state = self._state(partition)
+        state.unsettle()
         state.began_at = offset
         state.seek(offset)
         state.is_sought = True
@@ -50,6 +51,7 @@ class Positions(ABC):
     def _reset(self, partitions: Sequence[TopicPartition], timestamp: TimestampMs) -> None:
         self._router.thread.check()
         for state in [self._state(partition) for partition in partitions] or self._fetcher.states.values():
+            state.unsettle()
             state.began_at = -1
             state.reset(timestamp)
         self._fetcher.wake()

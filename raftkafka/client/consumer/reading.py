@@ -10,17 +10,20 @@ import asyncio
 from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import Future
-from contextlib import suppress
+from contextlib import asynccontextmanager, suppress
 from functools import partial
-from operator import index
+from itertools import repeat
+from operator import add, index
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from raftkafka.client.consumer.callers import Callers, notes_caller, notes_reader
+from raftkafka.client.consumer.callers import Callers, notes_poller, notes_reader
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import new_record
 from raftkafka.client.consumer.last_read import LastRead
 from raftkafka.client.consumer.positions import Positions
 from raftkafka.client.consumer.slices import Slices
+from raftkafka.client.consumer.unfinished import OpenBatch
+from raftkafka.client.losses import Outputs
 from raftkafka.client.types import (
     Batch,
     ConsumerRecord,
@@ -48,6 +51,7 @@ class Reading(Positions):
     _loop: asyncio.AbstractEventLoop
     _slices: Slices
     _current: PartitionFetch
+    _outputs: Outputs
 
     def __init__(self, *, max_poll_records: int, max_poll_interval_ms: int) -> None:
         self._max_poll_records = max_poll_records
@@ -59,6 +63,7 @@ class Reading(Positions):
         self._rest_of_batch: Iterator[ConsumerRecord] = _NO_RECORDS
         """What `async for` returns next, from the partition `_current`."""
         self._dispatch: Dispatch | None = None
+        self._batch: OpenBatch | None = None
         self._handler_threads: dict[TopicPartition, Future[object]] = {}
         self._is_drain_asked = self._was_drained = False
         self._running = self._is_stopping = False
@@ -71,9 +76,10 @@ class Reading(Positions):
 
         Up to `concurrency` partitions are handled at once, each in its order. A record is finished when its handler
         returns, and only finished records are committed. A handler that is not a coroutine function runs in a thread.
+        No handler starts while a producer that the handlers use has filled half of its buffer.
 
         Raises what a handler or `poll` raises, once the running handlers have finished. The next read begins with the
-        record that has failed.
+        record that has failed. After a RecordsLostError, the next `run` or `batch` begins at the last commit.
         """
         from raftkafka.client.consumer.dispatch import Dispatch
         from raftkafka.client.handlers import check_handler, clean_forks
@@ -82,19 +88,29 @@ class Reading(Positions):
         check_handler(handler)
         if index(concurrency) < 1:
             raise ValueError(f"concurrency is {concurrency}, but it must be at least 1")
-        if self._callers is not None and self._last_read is not None:
-            self._last_read.begin(self._callers.now(None))
-        self._rest_of_batch = _NO_RECORDS
+        self._leave_polling()
+        outputs = self._outputs
         self._dispatch = dispatch = Dispatch(
-            self._fetcher, handler, concurrency=concurrency, overdue_s=self._overdue_s, threads=self._handler_threads
+            self._fetcher,
+            handler,
+            concurrency=concurrency,
+            overdue_s=self._overdue_s,
+            threads=self._handler_threads,
+            outputs=outputs,
         )
         self._was_drained = False
         dispatch.is_draining = self._is_drain_asked
         if self._group is not None:
             self._group.release = dispatch.release
         try:
+            if self._group is not None and not dispatch.is_draining:
+                self._group.committer.report_loss()
+                await self._group.committer.repeat_lost()
+                self._fetcher.wake()
+            outputs.handlers = concurrency
             with clean_forks():
                 await self._dispatch_until_drained(dispatch)
+            await self._commit_postponed()
         finally:
             try:
                 await dispatch.close()
@@ -102,7 +118,7 @@ class Reading(Positions):
                 # A run that ends with an error may be repeated, and the next one must then drain.
                 self._was_drained = self._is_drain_asked and dispatch.error is None
                 self._is_drain_asked = self._is_drain_asked and not self._was_drained
-                self._dispatch = None
+                self._dispatch, outputs.handlers = None, 0
                 if self._group is not None:
                     self._group.release = None
         if dispatch.error is not None:
@@ -132,7 +148,54 @@ class Reading(Positions):
             dispatch.is_draining = True
             self._loop.call_soon_threadsafe(dispatch.drain)
 
-    @notes_caller
+    @asynccontextmanager
+    async def batch(
+        self, timeout_ms: int = 1_000, max_records: int | None = None
+    ) -> AsyncIterator[list[ConsumerRecord]]:
+        """`async with consumer.batch() as records` reads like `poll`. The list is empty if nothing arrives in time.
+
+        Leaving the block normally finishes the records, and only finished records are committed. After an exception or a
+        cancellation, they are read again. A read first waits for room in the producers that earlier blocks have used.
+
+        Raises like `poll`. After a RecordsLostError, the next `run` or `batch` begins at the last commit.
+        """
+        self._check_readable()
+        self._leave_polling()
+        outputs, group = self._outputs, self._group
+        self._batch = batch = OpenBatch()
+        try:
+            if group is not None:
+                await group.committer.repeat_lost()
+            if outputs.is_crowded:
+                await outputs.flush()
+            taken = await self._take_within(partial(self._take_records, max_records), timeout_ms)
+            records: list[ConsumerRecord] = []
+            for partition, found in taken.items():
+                records += map(new_record, map(add, repeat(partition), found))
+            outputs.handlers = 1
+            with batch.block():
+                yield records
+            batch.finish()
+            if group is not None:
+                group.committer.end_batch()
+                await self._commit_postponed()
+        finally:
+            batch.rewind()
+            self._batch, outputs.handlers = None, 0
+
+    async def _commit_postponed(self) -> None:
+        if self._group is not None and not self._is_stopping:
+            await self._group.committer.commit_postponed()
+
+    def _leave_polling(self) -> None:
+        """A `run` or a `batch` begins."""
+        self._rest_of_batch = _NO_RECORDS
+        self._outputs.watch_this_context()
+        if self._group is not None and self._last_read is not None:
+            self._last_read.hand_over()
+            self._group.committer.go_on(is_polled=False)
+
+    @notes_poller
     async def poll(self, timeout_ms: int = 0, max_records: int | None = None) -> dict[TopicPartition, list[Record]]:
         """Return up to `max_records` records (default `max_poll_records`), waiting up to `timeout_ms` for the first.
 
@@ -141,24 +204,22 @@ class Reading(Positions):
                 earlier records have been returned, and the next poll retries.
             RecordsLostError: an automatic commit was held back, because records that the reader has sent have failed.
         """
-        limit = self._max_poll_records if max_records is None else max_records
+        return await self._poll(partial(self._take_records, max_records), timeout_ms)
 
-        def take() -> dict[TopicPartition, list[Record]]:
-            taken: dict[TopicPartition, list[Record]] = {}
-            room = limit
-            for state in self._readable():
-                records = self._read(state, partial(state.buffered.take_records, room))
-                if records:
-                    taken[state.topic_partition] = records
-                    room -= len(records)
-                    self._fetcher.last_in_turn(state)
-                if room <= 0:
-                    break
-            return taken
+    def _take_records(self, max_records: int | None) -> dict[TopicPartition, list[Record]]:
+        taken: dict[TopicPartition, list[Record]] = {}
+        room = self._max_poll_records if max_records is None else max_records
+        for state in self._readable():
+            records = self._read(state, partial(state.buffered.take_records, room))
+            if records:
+                taken[state.topic_partition] = records
+                room -= len(records)
+                self._fetcher.last_in_turn(state)
+            if room <= 0:
+                break
+        return taken
 
-        return await self._poll(take, timeout_ms)
-
-    @notes_caller
+    @notes_poller
     async def poll_values(self, timeout_ms: int = 0) -> list[Values]:
         """Return all buffered values, waiting up to `timeout_ms` for the first. Raises like `poll`."""
 
@@ -168,7 +229,7 @@ class Reading(Positions):
 
         return await self._poll(take, timeout_ms)
 
-    @notes_caller
+    @notes_poller
     async def poll_batches(self, timeout_ms: int = 0) -> list[Batch]:
         """Return all buffered record batches undecoded, waiting up to `timeout_ms` for the first. Raises like `poll`."""
 
@@ -196,7 +257,9 @@ class Reading(Positions):
                     return following
         if not self._running:
             raise StopAsyncIteration
-        await self._begin_read()
+        self._begin_poll()
+        if self._loop.time() >= self._slices.ends_at:
+            await self._slices.rest()
         while self._running:
             await self._attend()
             while not self._is_stopping and (state := self._fetcher.next_readable()) is not None:
@@ -221,9 +284,13 @@ class Reading(Positions):
         return new_record(state.topic_partition + record)
 
     async def _poll(self, take: Callable[[], _Taken], timeout_ms: int) -> _Taken:
-        self._check_running()
+        self._begin_poll()
+        return await self._take_within(take, timeout_ms)
+
+    async def _take_within(self, take: Callable[[], _Taken], timeout_ms: int) -> _Taken:
         deadline = self._loop.time() + timeout_ms / 1000
-        await self._begin_read()
+        if self._loop.time() >= self._slices.ends_at:
+            await self._slices.rest()
         while True:
             await self._attend()
             taken = take()
@@ -244,19 +311,19 @@ class Reading(Positions):
             except TimeoutError:
                 return take()
 
-    async def _begin_read(self) -> None:
-        """Mark the records of the previous read as processed, and give the event loop its turn."""
+    def _begin_poll(self) -> None:
+        """Mark the records of the previous read as processed."""
         self._check_readable()
         self._rest_of_batch = _NO_RECORDS
-        if self._callers is not None and self._last_read is not None:
+        if self._group is not None and self._callers is not None and self._last_read is not None:
             self._last_read.begin(self._callers.latest)
-        if self._loop.time() >= self._slices.ends_at:
-            await self._slices.rest()
+            self._group.committer.go_on(is_polled=True)
 
     async def _attend(self) -> None:
         if (group := self._group) is not None:
-            assert self._last_read is not None
-            self._last_read.finish()  # a read that has found only markers has nothing to process
+            unfinished = self._batch or self._last_read
+            assert unfinished is not None
+            unfinished.finish()  # a read that has found only markers has nothing to process
             group.last_poll = self._loop.time()
             if group.attention and not self._is_stopping:
                 await group.attend()
@@ -298,14 +365,16 @@ class Reading(Positions):
         return [] if self._is_stopping else self._fetcher.readable()
 
     def _read(self, state: PartitionFetch, take: Callable[[], _Taken]) -> _Taken | None:
-        if self._last_read is not None:
-            self._last_read.add(state)
+        if (unfinished := self._batch or self._last_read) is not None:
+            unfinished.add(state)
         return state.take(take)
 
     def _check_readable(self) -> None:
         self._check_running()
         if self._dispatch is not None:
             raise ValueError("another task is in run() of this consumer")
+        if self._batch is not None:
+            raise ValueError("a batch() of this consumer is open: leave its block before the next read")
 
     def _check_running(self) -> None:
         if not self._running:

@@ -78,6 +78,7 @@ class Resets:
         reason = f"offset {state.fetch_offset} of {state.topic_partition} is out of range"
         if (reset_to := self._reset_to) is not None:
             _log.warning("%s: %s", reason, _RESETS[reset_to])
+            state.unsettle()
         self.lose_position(state, reason)
 
     def notice_recreated(self) -> None:
@@ -93,6 +94,7 @@ class Resets:
             # An application that has just sought may know of the new topic.
             outdated = [each for each in states if not each.is_sought and each.reset_to is None]
             for state in outdated:
+                state.unsettle()
                 state.seek(-1)
                 state.began_at = state.high_watermark = state.tried_epoch = -1
             self.on_recreated([each.topic_partition for each in outdated])

@@ -1,7 +1,7 @@
 """Buffers unsent records in one queue per partition, under a shared memory limit. Layer 3.
 
 Invariant: incomplete batches use at most `memory_max_bytes`, except for the header of a newly opened batch and for a
-single batch that exceeds the limit alone.
+single batch that exceeds the limit alone, and for what the handlers of a consumer overdraw.
 """
 
 from __future__ import annotations
@@ -54,13 +54,19 @@ class Accumulator(Room):
 
     # Memory
 
-    def reserve(self, size_bytes: int) -> None:
-        """Reserve `size_bytes` of buffer memory.
+    @property
+    def is_crowded(self) -> bool:
+        return 2 * self.used_bytes > self.max_bytes
+
+    def reserve(self, size_bytes: int, *, extra_buffers: int = 0) -> None:
+        """Reserve `size_bytes` of buffer memory. The caller may overdraw it by `extra_buffers` times its size.
 
         Raises:
             BufferFullError: the bytes do not fit, or other callers are already waiting; nothing was reserved.
         """
-        if not self.reserve_now(size_bytes):
+        if extra_buffers and self.used_bytes + size_bytes <= (1 + extra_buffers) * self.max_bytes:
+            self.used_bytes += size_bytes
+        elif not self.reserve_now(size_bytes):
             raise BufferFullError(
                 f"{self.used_bytes} of {self.max_bytes} bytes wait to be acknowledged; "
                 "wait for ready() before sending more, or raise buffer_memory"

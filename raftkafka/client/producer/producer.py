@@ -356,7 +356,8 @@ class Producer(Transactional):
         """Buffer one record. The returned future gives its partition and offset once it is acknowledged.
 
         Without `partition`, the key's murmur2 hash decides, as in the Java client; keyless records use a sticky
-        partition. This never waits: await the futures or `ready` for backpressure. The future fails with `ApiError`.
+        partition. This never waits: await the futures or `ready` for backpressure. `Consumer.run` and `batch` do that
+        for their records. The future fails with `ApiError`.
 
         Raises:
             BufferFullError: `buffer_memory` is full; the record was not accepted.
@@ -383,7 +384,11 @@ class Producer(Transactional):
     def _send_slowly(self, topic: str, partition: int | None, record: RecordFields) -> Delivery[RecordMetadata]:
         size_bytes = estimated_size(record[0], record[1], record[3])
         self._check(topic, partition, size_bytes)
-        self._accumulator.reserve(size_bytes)
+        outputs = _watching()
+        self._accumulator.reserve(size_bytes, extra_buffers=sum([each.handlers for each in outputs]) if outputs else 0)
+        if outputs and self._accumulator.is_crowded:
+            for each in outputs:
+                each.is_crowded = True
         delivery: Delivery[RecordMetadata] = LazyDelivery.of(Pending(self._loop))
         delivery.outcome.sent_by(self._current_task(), 0, self._senders)
         self._routing.take(topic, partition, record, size_bytes, delivery)
@@ -394,6 +399,8 @@ class Producer(Transactional):
         records.belongs_to(outputs)
         for each in outputs:
             each.add(self)
+            if self._transactional_id is not None and self._transactions is not None:
+                each.transactions[self._transactional_id] = self._transactions.outcome
 
     async def send_and_wait(
         self,

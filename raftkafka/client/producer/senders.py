@@ -21,9 +21,10 @@ from raftkafka.model.errors import ApiError
 
 def current_task_of(loop: asyncio.AbstractEventLoop) -> Callable[[], object]:
     """A fast `asyncio.current_task`. Python 3.11 has that function only in Python, and its private names cannot change."""
+    look_up = asyncio.current_task
     if sys.version_info < (3, 12):
-        return partial(vars(asyncio.tasks)["_current_tasks"].get, loop)
-    return partial(asyncio.current_task, loop)
+        look_up = vars(asyncio.tasks)["_current_tasks"].get
+    return partial(look_up, loop)
 
 
 class Sending(NamedTuple):

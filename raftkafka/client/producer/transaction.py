@@ -112,7 +112,10 @@ class Transaction:
         await _send_offsets(self._producer._needed(), offsets, consumer)
 
     async def send_positions(self, consumer: Consumer) -> None:
-        """Call `send_offsets` with the consumer's current positions in all its partitions."""
+        """Call `send_offsets` with the consumer's positions, as `Consumer.commit` chooses them.
+
+        In a handler of `run` or a `batch` block, they include its own records.
+        """
         await _send_offsets(self._producer._needed(), None, consumer)
 
     async def abort(self) -> None:
@@ -124,5 +127,7 @@ async def _send_offsets(
     transactions: Transactions, offsets: Mapping[TopicPartition, int | OffsetAndMetadata] | None, consumer: Consumer
 ) -> None:
     await transactions.send_offsets(
-        lambda writer, timeout_s: consumer._commit_in_transaction(offsets, writer, timeout_s=timeout_s)
+        lambda writer, timeout_s: consumer._commit_in_transaction(
+            offsets, writer, transactions.outcome, timeout_s=timeout_s
+        )
     )

@@ -14,6 +14,7 @@ from collections.abc import Awaitable, Callable
 from enum import Enum, auto
 from typing import Final
 
+from raftkafka.client.losses import TransactionOutcome
 from raftkafka.client.producer import errors
 from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.producer_id import Numbering
@@ -53,6 +54,8 @@ class Transactions(Numbering):
         super().__init__()
         self.number = 0
         """The transaction counter: a record accepted in one transaction must not become part of another."""
+        self.outcome = TransactionOutcome()
+        """That of the open transaction, or else of the last."""
         self._id = transactional_id
         self._accumulator = accumulator
         self._flush = flush
@@ -151,6 +154,7 @@ class Transactions(Numbering):
         self.is_used = self._has_offsets = False
         self.refusal = None
         self.number += 1
+        self.outcome = TransactionOutcome()
         self._phase = _Phase.OPEN
 
     async def commit(self) -> None:
@@ -168,11 +172,16 @@ class Transactions(Numbering):
             await self._complete()
             if not self._is_known:
                 self._phase = _Phase.IDLE
+                self.outcome.decide(is_committed=True)
                 return
         try:
             await self._end(commits=True, patience_s=self._patience_s)
+        except (errors.TransactionAbortedError, errors.FatalProducerError):
+            self.outcome.decide(is_committed=False)
+            raise
         finally:
             self._phase = _Phase.IDLE
+        self.outcome.decide(is_committed=True)
 
     async def _complete(self) -> None:
         """Wait until everything in the transaction is acknowledged."""
@@ -206,6 +215,7 @@ class Transactions(Numbering):
 
     async def _drop(self) -> None:
         self._phase = _Phase.ENDING
+        self.outcome.decide(is_committed=False)
         self.refusal = self.refusal or errors.TransactionAbortedError(
             ErrorCode.TRANSACTION_ABORTABLE, "the application has aborted the transaction"
         )

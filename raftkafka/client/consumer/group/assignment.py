@@ -22,8 +22,9 @@ from uuid import UUID
 
 from raftkafka.client.connection.router import Router
 from raftkafka.client.consumer.fetcher import Fetcher
-from raftkafka.client.consumer.group.auto_commit import AutoCommit, Offsets
+from raftkafka.client.consumer.group.auto_commit import AutoCommit
 from raftkafka.client.consumer.group.commits import Commits
+from raftkafka.client.consumer.group.committer import Committer
 from raftkafka.client.consumer.group.consumer_heartbeats import ConsumerHeartbeats
 from raftkafka.client.consumer.group.coordinator import Coordinator
 from raftkafka.client.consumer.group.heartbeats import Heartbeats
@@ -34,7 +35,7 @@ from raftkafka.client.consumer.group.stand_in import Post, StandIn, has_sockets
 from raftkafka.client.consumer.group.start_offsets import Starts
 from raftkafka.client.consumer.group.topics import Interest
 from raftkafka.client.losses import Outputs
-from raftkafka.client.types import OffsetAndMetadata, RecordsLostError, TopicPartition, TransactionalWriter
+from raftkafka.client.types import TopicPartition
 from raftkafka.group.consumer_protocol import Subscription, decode_assignment, encode_subscription
 from raftkafka.model.api.group_members import JoinGroupProtocol
 from raftkafka.model.errors import ProtocolError
@@ -62,9 +63,6 @@ class Participation:
         """The application waits in a poll."""
         self.release: Callable[[Sequence[TopicPartition]], Awaitable[None]] | None = None
         """During a `run`: waits until no handler works on these partitions."""
-        self._outputs = outputs
-        self._postponed: Offsets = {}
-        self._has_raised_loss = False
         self._router = router
         self._fetcher = fetcher
         self._settings = settings
@@ -87,7 +85,10 @@ class Participation:
         self.commits = Commits(
             coordinator=self._coordinator, group_id=settings.group_id, membership=self._membership, outputs=outputs
         )
-        self._auto = AutoCommit(commits=self.commits, fetcher=fetcher, settings=settings, on_due=self._call)
+        self._auto = AutoCommit(commits=self.commits, settings=settings, on_due=self._call)
+        self.committer = Committer(
+            commits=self.commits, auto=self._auto, fetcher=fetcher, outputs=outputs, on_work=self._call
+        )
         self._starts = Starts(fetcher=fetcher, commits=self.commits, timeout_s=settings.api_timeout_s)
         fetcher.resets.on_recreated = self._start_again
         self._listener = ConsumerRebalanceListener()
@@ -131,30 +132,10 @@ class Participation:
     def rejoin(self, reason: str) -> None:
         self._membership.ask_to_rejoin(reason)
 
-    async def commit(
-        self,
-        offsets: Offsets,
-        *,
-        timeout_s: float,
-        writer: TransactionalWriter | None = None,
-        later: Offsets | None = None,
-    ) -> None:
-        """Raises as `Commits.commit`. The offsets in `later` are committed if the application reads again."""
-        self._postponed = later or {}
-        self.attention = self.attention or bool(later)
-        try:
-            await self.commits.commit(
-                offsets, topic_ids=self._fetcher.resets.topic_ids, timeout_s=timeout_s, writer=writer
-            )
-        except RecordsLostError:
-            self._outputs.losses.report()
-            self._has_raised_loss = self.attention = True
-            raise
-
     def _start_again(self, partitions: list[TopicPartition]) -> None:
         """A restore may have brought committed offsets along with the new topic."""
         self._auto.forget()
-        self._postponed = {}
+        self.committer.postponed.remove(partitions)
         self._starts.begin(partitions)
 
     # Within a poll
@@ -169,19 +150,19 @@ class Participation:
             except BaseException:
                 self.attention = True  # the next poll resumes the interrupted work
                 raise
+            self.attention = self.attention or bool(self.committer.postponed)  # its handler is still at work
 
     async def _step(self) -> None:
         membership = self._membership
-        self._raise_loss()
-        postponed, self._postponed = self._postponed, {}
-        await self._auto.quietly(postponed)
+        self.committer.raise_loss()
+        await self.committer.commit_postponed()
         if membership.lost:
             await self._give_up(self._held, lost=True)
             membership.lost = False
         if membership.fatal is not None:
             raise membership.fatal
         if self._auto.due:
-            self._auto.in_background(self.positions() if self._may_commit() else {})
+            self._auto.in_background(self.committer.positions(None if self._may_commit() else ()))
         if isinstance(self._heartbeats, ConsumerHeartbeats):
             await self._follow(self._heartbeats)
             return
@@ -197,18 +178,6 @@ class Participation:
             await self._take_share(self._joined)
         if membership.rejoin_reason is not None and self._joining is None and self._interest.topics is not None:
             await self._begin_to_join(membership.rejoin_reason)
-
-    def _raise_loss(self) -> None:
-        """A program that reads again after a RecordsLostError has accepted the loss, so commits go on."""
-        losses = self._outputs.losses
-        has_met_loss, self._auto.has_met_loss = self._auto.has_met_loss, False
-        if self._has_raised_loss:
-            self._has_raised_loss = False
-            losses.forget_raised()
-        elif has_met_loss and (error := losses.error()) is not None:
-            losses.report()
-            self._has_raised_loss = True
-            raise error
 
     async def _follow(self, heartbeats: ConsumerHeartbeats) -> None:
         """With the consumer protocol: send a new subscription, and take what the coordinator has assigned."""
@@ -313,7 +282,9 @@ class Participation:
         if self.release is not None:
             await self.release(partitions)
         if not lost:
-            await self._auto.now(self.positions(partitions))
+            await self.committer.commit_postponed()
+            await self._auto.now(self.committer.positions(partitions))
+        self.committer.postponed.remove(partitions)
         listener = self._listener
         try:
             await tell(listener.on_partitions_lost if lost else listener.on_partitions_revoked, list(partitions))
@@ -327,20 +298,6 @@ class Participation:
 
     def _may_commit(self) -> bool:
         return not self._subscribed or self._membership.identity.generation >= 0
-
-    def positions(
-        self, partitions: Iterable[TopicPartition] | None = None, *, with_unfinished: bool = False
-    ) -> dict[TopicPartition, OffsetAndMetadata]:
-        """How far these partitions, or all, have been processed. Partitions without a position are omitted."""
-        states = self._fetcher.states
-        positions = {}
-        for each in states if partitions is None else [each for each in partitions if each in states]:
-            state = states[each]
-            if state.unfinished >= 0 and not with_unfinished:
-                positions[each] = OffsetAndMetadata(state.unfinished)
-            elif state.buffered.position >= 0:
-                positions[each] = OffsetAndMetadata(state.buffered.position, "", state.buffered.epoch)
-        return positions
 
     # Shutdown
 
@@ -360,12 +317,10 @@ class Participation:
                 await self._leave("the consumer is closed", commit_limit_s)
             finally:
                 self._closed = True
-                self._outputs.close()
                 await self._interest.stop()
                 await self._starts.stop()
 
     async def _leave(self, reason: str, commit_limit_s: float = inf) -> None:
-        self._postponed = {}
         await self._interest.drop()
         if self._joining is not None:
             self._joining.cancel()
@@ -375,7 +330,9 @@ class Participation:
         self._membership.joining = False
         lost = self._membership.lost or self._membership.fatal is not None
         if not lost:
-            await self._auto.now(self.positions(), commit_limit_s)
+            await self.committer.commit_postponed(commit_limit_s)
+            await self._auto.now(self.committer.positions(), commit_limit_s)
+        self.committer.postponed.clear()
         try:
             if self._held:
                 listener, held = self._listener, list(self._held)

@@ -7,31 +7,25 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from math import inf
 
-from raftkafka.client.consumer.fetcher import Fetcher
 from raftkafka.client.consumer.group.commits import Commits
+from raftkafka.client.consumer.group.pending_commit import PendingCommit
 from raftkafka.client.consumer.group.settings import GroupSettings
-from raftkafka.client.types import OffsetAndMetadata, RecordsLostError, TopicPartition
+from raftkafka.client.types import RecordsLostError, TopicPartition
 from raftkafka.model.errors import RaftKafkaError
-from raftkafka.model.ids import TopicId
 
 _log = logging.getLogger("raftkafka.client")
-
-Offsets = Mapping[TopicPartition, OffsetAndMetadata]
 
 
 class AutoCommit:
     """Sets `due` and calls `on_due` after each interval. Does nothing if `enable_auto_commit` is off."""
 
-    def __init__(
-        self, *, commits: Commits, fetcher: Fetcher, settings: GroupSettings, on_due: Callable[[], None]
-    ) -> None:
+    def __init__(self, *, commits: Commits, settings: GroupSettings, on_due: Callable[[], None]) -> None:
         self.due = False
         self.has_met_loss = False
         """A commit was held back because records of the reader have failed. The next read must raise that."""
-        self._fetcher = fetcher
         self._commits = commits
         self._settings = settings
         self._on_due = on_due
@@ -49,26 +43,25 @@ class AutoCommit:
         """Clear the cached offsets because the assignment has changed."""
         self._known = {}
 
-    def in_background(self, positions: Offsets) -> None:
+    def in_background(self, positions: PendingCommit) -> None:
         """Commit changed positions, unless the previous commit is still in flight."""
         self.due = False
         self.arm()
         if self._task is None or self._task.done():
-            moved = {each: place for each, place in positions.items() if self._known.get(each) != place.offset}
-            if moved:
-                commit = self._commit(moved, dict(self._fetcher.resets.topic_ids), self._settings.api_timeout_s)
-                self._task = self._loop.create_task(commit)
+            positions.leave_out(self._known)
+            if positions.choices:
+                self._task = self._loop.create_task(self._commit(positions, self._settings.api_timeout_s))
 
-    async def now(self, positions: Offsets, limit_s: float = inf) -> None:
+    async def now(self, positions: PendingCommit, limit_s: float = inf) -> None:
         """Commit before partitions are revoked. If this fails, their next owner reads the records again."""
         if self._settings.enable_auto_commit:
             await self.quietly(positions, limit_s)
 
-    async def quietly(self, positions: Offsets, limit_s: float = inf) -> None:
+    async def quietly(self, positions: PendingCommit, limit_s: float = inf) -> None:
         """Commit even if auto-commit is off. A failure is logged."""
-        if positions:
+        if positions.choices:
             limit_s = min(limit_s, self._settings.api_timeout_s, self._settings.session_timeout_ms / 1000)
-            await self._commit(positions, self._fetcher.resets.topic_ids, limit_s)
+            await self._commit(positions, limit_s)
 
     async def stop(self) -> None:
         """Stop until the timer is armed again."""
@@ -80,17 +73,17 @@ class AutoCommit:
             self._task.cancel()
             await asyncio.gather(self._task, return_exceptions=True)
 
-    async def _commit(self, offsets: Offsets, topic_ids: Mapping[str, TopicId], timeout_s: float) -> None:
+    async def _commit(self, positions: PendingCommit, timeout_s: float) -> None:
         known = self._known
         try:
-            await self._commits.commit(offsets, topic_ids=topic_ids, timeout_s=timeout_s)
+            await self._commits.commit(positions, timeout_s=timeout_s)
         except RaftKafkaError as error:
             _log.warning("group %s: offsets were not committed: %s", self._settings.group_id, error)
             if isinstance(error, RecordsLostError):
                 self.has_met_loss = True
                 self._on_due()
         else:
-            known.update((each, place.offset) for each, place in offsets.items())
+            known.update((each, choice.place.offset) for each, choice in positions.choices.items())
 
     def _make_due(self) -> None:
         self._timer = None

@@ -13,6 +13,7 @@ from typing import Final
 from raftkafka.client.consumer.group.coordinator import LATER, Coordinator
 from raftkafka.client.consumer.group.errors import CommitFailedError, RebalanceInProgressError
 from raftkafka.client.consumer.group.member import OUT, Identity, Membership
+from raftkafka.client.consumer.group.pending_commit import PendingCommit
 from raftkafka.client.losses import Outputs
 from raftkafka.client.offsets import ROWS_MAX
 from raftkafka.client.types import OffsetAndMetadata, TopicPartition, TransactionalWriter
@@ -38,17 +39,12 @@ class Commits:
         """A subscribed consumer must commit only as a member: an empty group accepts commits from non-members."""
 
     async def commit(
-        self,
-        offsets: Mapping[TopicPartition, OffsetAndMetadata],
-        *,
-        topic_ids: Mapping[str, TopicId],
-        timeout_s: float,
-        writer: TransactionalWriter | None = None,
-    ) -> None:
-        """Commit offsets; return once they are as durable as records written with acks=all.
+        self, pending: PendingCommit, *, timeout_s: float, writer: TransactionalWriter | None = None
+    ) -> bool:
+        """Commit offsets; return once they are as durable as records written with acks=all. False if none were sent.
 
-        With `writer`, they take effect when its transaction commits (KIP-447). Without it, the commit first waits for
-        the records that the reader has sent. `topic_ids` keep the offsets out of a topic that was created again.
+        With `writer`, they take effect when its transaction commits (KIP-447), and the caller then tells `pending`.
+        Without it, the commit first waits for the records that the reader has sent.
 
         Raises:
             CommitFailedError, RebalanceInProgressError, FencedInstanceIdError: the membership has changed.
@@ -56,18 +52,20 @@ class Commits:
             ApiError: the commit is refused (OFFSET_METADATA_TOO_LARGE, ...), or its outcome is unknown
                 (REQUEST_TIMED_OUT).
         """
-        if not offsets:
-            return
+        if not pending.choices:
+            return False
         async with self._one_at_a_time:
             # All retries use this identity: the offsets must not be committed under a later generation.
             sent_as = self._membership.identity
             if self.members_only and sent_as.generation < 0:
                 text = f"not a member of group {self._group_id!r} now: nothing was committed; the next poll joins"
                 raise CommitFailedError(ErrorCode.UNKNOWN_MEMBER_ID, text)
-            response: api.OffsetCommitResponse | TxnOffsetCommitResponse
-            topics = offset_topics(offsets, topic_ids)
             if writer is None:
-                await self._confirm_outputs(timeout_s)
+                await self._confirm_outputs(pending, timeout_s)
+            if not (topics := offset_topics(pending.offsets(), pending.topic_ids)):
+                return False
+            response: api.OffsetCommitResponse | TxnOffsetCommitResponse
+            if writer is None:
                 request = api.OffsetCommit(
                     group_id=self._group_id,
                     generation_id=sent_as.generation,
@@ -75,9 +73,11 @@ class Commits:
                     group_instance_id=sent_as.group_instance_id,
                     topics=topics,
                 )
+                pending.sent()
                 response = await self._coordinator.ask_until(
                     request, api.OffsetCommitResponse, _commit_code, timeout_s=timeout_s
                 )
+                pending.answered(_refusals(response))
             else:
                 response = await self._coordinator.ask_until(
                     self._in_transaction(writer, sent_as, topics),
@@ -89,14 +89,16 @@ class Commits:
         code = _commit_code(response)
         if code is not ErrorCode.NONE:
             raise self._refusal(sent_as, code, response)
+        return True
 
-    async def _confirm_outputs(self, timeout_s: float) -> None:
+    async def _confirm_outputs(self, pending: PendingCommit, timeout_s: float) -> None:
         try:
             async with asyncio.timeout(timeout_s):
-                await self._outputs.confirm()
+                await self._outputs.flush()
         except TimeoutError:
             text = "not committed: records that were sent before the commit are not acknowledged yet"
             raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text) from None
+        pending.check_outputs()
 
     def _in_transaction(
         self, writer: TransactionalWriter, sent_as: Identity, topics: tuple[api.OffsetCommitTopic, ...]
@@ -222,13 +224,17 @@ def _commit_code(response: api.OffsetCommitResponse | TxnOffsetCommitResponse) -
     return next((code for code in refusals if code not in LATER), refusals[0] if refusals else ErrorCode.NONE)
 
 
-def _refused(response: api.OffsetCommitResponse | TxnOffsetCommitResponse) -> str:
-    return ", ".join(
-        f"{topic.name}-{each.partition}: {each.error_code.name}"
+def _refusals(response: api.OffsetCommitResponse | TxnOffsetCommitResponse) -> dict[TopicPartition, ErrorCode]:
+    return {
+        TopicPartition(topic.name, each.partition): each.error_code
         for topic in response.topics
         for each in topic.partitions
         if each.error_code is not ErrorCode.NONE
-    )
+    }
+
+
+def _refused(response: api.OffsetCommitResponse | TxnOffsetCommitResponse) -> str:
+    return ", ".join(f"{topic}-{number}: {code.name}" for (topic, number), code in _refusals(response).items())
 
 
 def _fetch_code(response: api.OffsetFetchResponse) -> ErrorCode:

@@ -13,6 +13,7 @@ from raftkafka.client import TopicPartition
 from raftkafka.client.consumer.dispatch import TURN_S, Dispatch
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import receive
+from raftkafka.client.losses import Outputs
 from raftkafka.record.build import encode_values
 from tests.unit.client.virtual_time import in_virtual_time, settled
 
@@ -33,7 +34,9 @@ class Run:
             self.seen.append((record.partition, record.offset))
             await handle(record)
 
-        self.dispatch = Dispatch(self, handler, concurrency=concurrency, overdue_s=5, threads=threads or {})
+        self.dispatch = Dispatch(
+            self, handler, concurrency=concurrency, overdue_s=5, threads=threads or {}, outputs=Outputs()
+        )
 
     def readable(self):
         return [each for each in self._order if each.buffered and not each.paused]
@@ -234,7 +237,7 @@ async def test_a_plain_handler_is_awaited_in_a_thread_that_ends_with_the_run():
             raise KeyError
 
     run, threads = Run(None), set()
-    run.dispatch = Dispatch(run, handle, concurrency=2, overdue_s=100, threads={})
+    run.dispatch = Dispatch(run, handle, concurrency=2, overdue_s=100, threads={}, outputs=Outputs())
     await run.until_idle()
     await run.dispatch.close()
     assert (max(run.finished()), type(run.dispatch.error)) == (2, KeyError)

@@ -12,7 +12,7 @@ from raftkafka.client.consumer.last_read import LastRead
 from raftkafka.client.losses import Outputs
 from tests.unit.client.virtual_time import in_virtual_time
 
-OUTER, NEW, OWN = KeyError("handled since before the read"), KeyError("raised since"), KeyError("of the commit")
+OUTER, NEW = KeyError("handled since before the read"), KeyError("raised since")
 
 
 class Reader:
@@ -51,34 +51,33 @@ async def task_that(end):
 
 
 def test_only_an_exception_that_has_come_since_the_read_takes_it_back():
-    for exception, interrupts in ((None, False), (OUTER, False), (NEW, True), (OWN, False)):
+    for exception, error, position in ((None, None, 1), (OUTER, None, 1), (NEW, None, 0), (None, OUTER, 0)):
         reader = Reader(Caller(exception=OUTER))
-        reader.last.commit_error = OWN
-        assert reader.last.is_interrupted(Caller(exception=exception)) == interrupts, exception
-        reader.last.end(Caller())
-        assert reader.positions() == [0 if interrupts else 1], "also if the program stops after its handler"
-    for exception, has_failed, position in ((None, False, 1), (OUTER, False, 1), (NEW, False, 0), (None, True, 0)):
-        reader = Reader(Caller(exception=OUTER))
-        reader.last.end(Caller(exception=exception), has_failed=has_failed)
-        assert reader.positions() == [position], exception
+        is_orderly = reader.last.end(Caller(exception=exception), error)
+        assert (reader.positions(), is_orderly) == ([position], position == 1), exception
+
+
+def test_a_commit_that_has_left_out_the_read_decides_on_it_also_at_a_good_end():
+    for error, is_orderly in ((None, True), (SystemExit(0), True), (SystemExit(1), False)):
+        reader = Reader(Caller())
+        reader.last.committer = Caller(exception=NEW)
+        assert (reader.last.end(Caller(), error), reader.positions()) == (is_orderly, [0])
 
 
 def test_an_exception_concerns_only_the_read_before_it():
     reader = Reader(Caller())
-    reader.last.is_interrupted(Caller(exception=NEW))
+    reader.last.committer = Caller(exception=NEW)
     reader.callers.reader_has_raised = True
     reader.last.begin(Caller())
     reader.take(reader.states[0], 2)
     reader.last.end(Caller())
     assert reader.positions() == [2]
-    reader.callers.reader_has_raised = True
-    assert not reader.last.is_interrupted(Caller()), "no record is unfinished"
 
 
 def test_a_read_goes_back_to_its_start_however_often_it_took_from_a_partition():
     reader = Reader(Caller())
     reader.take(reader.states[0], 5)
-    reader.last.end(Caller(), has_failed=True)
+    reader.last.end(Caller(), NEW)
     assert reader.positions() == [0]
 
 
@@ -106,7 +105,7 @@ async def test_another_task_takes_over_the_records_of_a_reader_that_has_not_ende
         reads.last.begin(me)
         stops.last.end(me)
         assert reads.positions() == [0 if has_failed else 3], end
-        assert commits.last.is_interrupted(me) == has_failed, end
+        assert commits.last.is_abandoned == has_failed, end
         assert stops.positions() == [3 if is_finished else 0], end
 
 
@@ -125,7 +124,6 @@ async def test_a_reader_that_absorbs_a_cancellation_and_reads_on_has_finished():
 def test_a_reader_whose_exception_was_caught_further_up_has_not_finished():
     reader = Reader(Caller())
     reader.callers.reader_has_raised = True
-    assert reader.last.is_interrupted(Caller())
     reader.last.end(Caller())
     assert reader.positions() == [0]
 

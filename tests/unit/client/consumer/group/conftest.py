@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from raftkafka.client import Consumer, TopicPartition
+from raftkafka.client import Consumer, Producer, TopicPartition
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
     OffsetCommitPartitionResponse,
@@ -408,3 +408,26 @@ def topic(cluster, coordinator):
 
     make.fill = fill
     return make
+
+
+@pytest.fixture
+async def consumer(topic, member_of):
+    """It has a batch of five records to read."""
+    [partition] = topic()
+    fill(partition, b"0", b"1", b"2", b"3", b"4")
+    made = member_of()
+    await made.start()
+    made.subscribe(["t"])
+    yield made
+    await made.stop()
+
+
+@pytest.fixture
+async def producer(cluster):
+    """It sends only when it is flushed. The topic `out` takes records, and `stuck` has no leader."""
+    cluster.add_topic("out", 1)
+    cluster.add_topic("stuck", -1)
+    made = Producer("b1:9092", connect=cluster.connect, random=Random(1), linger_ms=60_000)
+    await made.start()
+    yield made
+    await made.stop(flush=False)

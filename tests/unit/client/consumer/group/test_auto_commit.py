@@ -9,11 +9,12 @@ import pytest
 
 from raftkafka.client import ApiError, ErrorCode, OffsetAndMetadata, RecordsLostError, TopicPartition
 from raftkafka.client.consumer.group.auto_commit import AutoCommit
+from tests.unit.client.consumer.group.pending_commits import pending
 from tests.unit.client.virtual_time import in_virtual_time, settled
 
 
 def at(*offsets):
-    return {TopicPartition("t", number): OffsetAndMetadata(offset) for number, offset in enumerate(offsets)}
+    return pending({TopicPartition("t", number): OffsetAndMetadata(offset) for number, offset in enumerate(offsets)})
 
 
 class Group:
@@ -24,7 +25,6 @@ class Group:
         given = {"enable_auto_commit": True, "api_timeout_s": 60, "session_timeout_ms": 45_000} | settings
         self.auto = AutoCommit(
             commits=self,
-            fetcher=SimpleNamespace(resets=SimpleNamespace(topic_ids={"t": b"id"})),
             settings=SimpleNamespace(group_id="g", auto_commit_interval_ms=5_000, **given),
             on_due=self._call,
         )
@@ -32,8 +32,7 @@ class Group:
     def _call(self):
         self.calls += 1
 
-    async def commit(self, offsets, *, topic_ids, timeout_s):
-        assert topic_ids == {"t": b"id"}
+    async def commit(self, positions, *, timeout_s):
         self.timeouts_s.append(timeout_s)
         self.running += 1
         try:
@@ -42,7 +41,7 @@ class Group:
             self.running -= 1
         if self.error is not None:
             raise self.error
-        self.committed.append({each.partition: place.offset for each, place in offsets.items()})
+        self.committed.append({each.partition: place.offset for each, place in positions.offsets().items()})
 
     async def in_background(self, *offsets):
         self.auto.in_background(at(*offsets))
@@ -60,7 +59,7 @@ async def test_a_commit_is_due_one_interval_after_the_last():
         for seconds in (1, 6):
             await asyncio.sleep(seconds)
             assert (group.auto.due, group.calls) == (True, calls)
-        group.auto.in_background({})
+        group.auto.in_background(at())
     assert not group.timeouts_s
 
 
@@ -69,7 +68,7 @@ async def test_without_auto_commit_only_a_postponed_commit_is_sent():
     group = Group(enable_auto_commit=False)
     group.auto.arm()
     await group.auto.now(at(1))
-    await group.auto.quietly({})
+    await group.auto.quietly(at())
     await group.auto.quietly(at(2))
     await asyncio.sleep(10)
     assert (group.committed, group.auto.due) == ([{0: 2}], False)

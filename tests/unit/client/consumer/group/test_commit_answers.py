@@ -25,6 +25,7 @@ from raftkafka.client.types import TransactionalWriter
 from raftkafka.model.api.committed_offsets import OffsetCommit
 from raftkafka.model.api.transactions import TxnOffsetCommit
 from raftkafka.model.ids import NO_TOPIC_ID
+from tests.unit.client.consumer.group.pending_commits import pending
 from tests.unit.client.virtual_time import in_virtual_time
 
 E = ErrorCode
@@ -63,7 +64,9 @@ class Member:
                 return answer
 
     async def commit(self, offsets=OFFSETS, **more):
-        await self.commits.commit(offsets, topic_ids={"t": b"t" * 16}, timeout_s=10, **more)
+        await self.commits.commit(
+            pending(offsets, losses=self.outputs.losses, topic_ids={"t": b"t" * 16}), timeout_s=10, **more
+        )
 
 
 @pytest.mark.parametrize("writer", [None, WRITER])
@@ -114,7 +117,7 @@ async def test_a_subscribed_consumer_without_a_generation_sends_no_commit():
 @in_virtual_time
 async def test_a_commit_times_out_while_the_readers_records_are_not_acknowledged():
     member = Member()
-    member.outputs.confirm = asyncio.Event().wait
+    member.outputs.flush = asyncio.Event().wait
     with pytest.raises(ApiError) as raised:
         await member.commit()
     assert (raised.value.code, member.sent) == (E.REQUEST_TIMED_OUT, [])

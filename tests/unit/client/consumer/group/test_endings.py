@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import inspect
 from contextlib import suppress
-from random import Random
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -14,37 +13,11 @@ from raftkafka.client import (
     ApiError,
     Consumer,
     ErrorCode,
-    Producer,
     RecordsLostError,
-    TopicPartition,
     WrongThreadError,
 )
 from raftkafka.model.api.committed_offsets import OffsetCommit
-from raftkafka.model.api.produce import Produce
-
-T0 = TopicPartition("t", 0)
-
-
-def committed(coordinator) -> int | None:
-    return coordinator.group().offsets.get(T0, (None,))[0]
-
-
-async def until(condition) -> None:
-    async with asyncio.timeout(10):
-        while not condition():
-            await asyncio.sleep(0.001)
-
-
-@pytest.fixture
-async def consumer(cluster, topic, member_of):
-    """It has a batch of five records to read."""
-    [partition] = topic()
-    topic.fill(partition, b"0", b"1", b"2", b"3", b"4")
-    made = member_of()
-    await made.start()
-    made.subscribe(["t"])
-    yield made
-    await made.stop()
+from tests.unit.client.consumer.group.reading import T0, committed, refuse_outputs, until
 
 
 async def read_three(consumer) -> None:
@@ -258,23 +231,6 @@ async def test_calls_from_another_thread_are_refused_or_work(consumer, coordinat
 
 
 # Outputs
-
-
-@pytest.fixture
-async def producer(cluster):
-    cluster.add_topic("out", 1)
-    cluster.add_topic("stuck", -1)
-    made = Producer("b1:9092", connect=cluster.connect, random=Random(1), linger_ms=60_000)
-    await made.start()
-    yield made
-    await made.stop(flush=False)
-
-
-def refuse_outputs(cluster, coordinator) -> None:
-    refusal = ApiError(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-    cluster.script = lambda node, request: (
-        refusal if isinstance(request, Produce) else coordinator.answer(node, request)
-    )
 
 
 @pytest.mark.parametrize("how", ["unknown topic", "known topic", "batch", "other task"])

@@ -1,0 +1,14 @@
+"""Commits of positions for tests without a consumer."""
+
+from __future__ import annotations
+
+from raftkafka.client.consumer.fetch_state import PartitionFetch
+from raftkafka.client.consumer.group.pending_commit import Choice, PendingCommit
+from raftkafka.client.losses import Losses
+
+
+def pending(offsets, *, losses=None, topic_ids=None) -> PendingCommit:
+    choices = {each: Choice.of(PartitionFetch(each), place) for each, place in offsets.items()}
+    return PendingCommit(
+        choices, are_given=False, losses=losses or Losses(), topic_ids=topic_ids or {}, on_move=lambda: None
+    )

@@ -1,0 +1,259 @@
+"""What `run` and `batch` share: commits from within, lost outputs, and room in the producers."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from contextlib import suppress
+from random import Random
+
+import pytest
+
+from raftkafka.client import ApiError, BufferFullError, Producer, RecordsLostError, TopicPartition
+from tests.unit.client.consumer.group.reading import T0, committed, refuse_outputs, until
+
+T1 = TopicPartition("t", 1)
+
+
+@pytest.fixture(params=["run", "batch"])
+def read(request):
+    """`await read(consumer, handle, last)` handles one record at a time, up to the offset `last`."""
+
+    async def in_batches(consumer, handle, last) -> None:
+        while True:
+            async with consumer.batch(10_000, 1) as [record]:
+                await handle(record)
+            if record.offset == last:
+                return
+
+    async def in_a_run(consumer, handle, last) -> None:
+        async def handle_until_last(record) -> None:
+            await handle(record)
+            if record.offset == last:
+                consumer.drain()
+
+        await consumer.run(handle_until_last)
+
+    return in_a_run if request.param == "run" else in_batches
+
+
+@pytest.fixture
+async def manual(topic, member_of):
+    topic(records=5)
+    async with member_of(enable_auto_commit=False) as made:
+        made.subscribe(["t"])
+        yield made
+
+
+async def test_a_commit_includes_the_own_record_for_good_and_inspects_no_frame(manual, coordinator, read, monkeypatch):
+    async def handle(record) -> None:
+        seen.append(record.offset)
+        await manual.commit()
+        assert committed(coordinator) == record.offset + 1
+        if record.offset == 1:
+            raise KeyError
+
+    seen = []
+    monkeypatch.setattr("raftkafka.client.consumer.callers.sys", type("NoFrames", (), {"exception": sys.exception}))
+    with suppress(KeyError):
+        await read(manual, handle, 4)
+    await read(manual, handle, 4)
+    await manual.stop()
+    assert seen == [0, 1, 2, 3, 4]
+
+
+async def test_a_commit_in_an_except_block_counts_when_the_record_is_finished(manual, coordinator, read):
+    async def handle(record) -> None:
+        try:
+            raise KeyError
+        except KeyError:
+            await manual.commit()
+        await asyncio.sleep(0.002)
+        assert committed(coordinator) == record.offset
+
+    await read(manual, handle, 2)
+    assert committed(coordinator) == 3
+
+
+@pytest.mark.parametrize(
+    ("error", "then", "offset"),
+    [(KeyError, "reads", 1), (KeyError, "ends", 1), (KeyError, "fails", 0), (SystemExit, "ends", 0)],
+)
+async def test_a_commit_before_an_error_that_is_raised_again_counts_if_the_program_goes_on(
+    manual, coordinator, read, error, then, offset
+):
+    async def handle(record) -> None:
+        seen.append(record.offset)
+        if len(seen) == 1:
+            try:
+                raise error
+            except error:
+                await manual.commit()
+                raise
+
+    seen = []
+    with suppress(error):
+        await read(manual, handle, 1)
+    if then == "reads":
+        await read(manual, handle, 1)
+        assert seen == [0, 1]
+    await manual.__aexit__(*([None] * 3 if then == "ends" else (KeyError, KeyError(), None)))
+    assert committed(coordinator) == offset
+
+
+async def test_a_task_of_an_earlier_record_does_not_commit_the_present_one(manual, coordinator, read):
+    async def commit_later() -> None:
+        await is_next.wait()
+        await manual.commit()
+
+    async def handle(record) -> None:
+        if record.offset == 0:
+            tasks.append(asyncio.create_task(commit_later()))
+        else:
+            is_next.set()
+            await tasks[0]
+
+    tasks, is_next = [], asyncio.Event()
+    await read(manual, handle, 1)
+    assert committed(coordinator) == 1
+
+
+async def test_a_handler_in_a_thread_commits_its_record(manual, coordinator):
+    def handle(record) -> None:
+        asyncio.run_coroutine_threadsafe(manual.commit(), loop).result()
+        manual.drain()
+
+    loop = asyncio.get_running_loop()
+    await manual.run(handle)
+    assert committed(coordinator) == 1
+
+
+async def test_a_handler_commits_neither_the_record_of_another_nor_behind_its_commit(topic, member_of, coordinator):
+    async def handle(record) -> None:
+        running.add(record.partition)
+        await until(lambda: len(running) == 2)
+        if record.partition == 0:
+            await consumer.commit()
+            assert (committed(coordinator), committed(coordinator, T1)) == (1, 0)
+            running.add("has committed")
+            await until(lambda: committed(coordinator, T1))
+            consumer.drain()
+        else:
+            await until(lambda: "has committed" in running)
+            await consumer.commit()
+
+    topic(partitions=2, records=1)
+    running = set()
+    async with member_of(enable_auto_commit=False) as consumer:
+        consumer.subscribe(["t"])
+        await consumer.run(handle, concurrency=2)
+    assert (committed(coordinator), committed(coordinator, T1)) == (1, 1)
+
+
+@pytest.mark.parametrize("noticed_by", ["a commit", "a commit whose error is caught", "a commit after a seen failure"])
+async def test_after_a_lost_output_reading_begins_at_the_last_commit(
+    cluster, manual, coordinator, producer, read, noticed_by
+):
+    async def handle(record) -> None:
+        seen.append(record.offset)
+        if seen == [0, 1]:
+            refuse_outputs(cluster, coordinator)
+        producer.send("out", record.value).cancel()
+        if seen == [0, 1, 2] and "seen" in noticed_by:
+            future = producer.send("out", b"awaited")
+            await producer.flush()
+            assert isinstance(future.exception(), ApiError)
+        with suppress(RecordsLostError if "caught" in noticed_by else ()):
+            if record.offset % 2 == 0:
+                await manual.commit()
+        if seen == [0, 1, 2]:
+            cluster.script = coordinator.answer
+            await asyncio.sleep(0.002)
+
+    seen = []
+    try:
+        await read(manual, handle, 4)
+    except RecordsLostError:
+        cluster.script = coordinator.answer
+        await read(manual, handle, 4)
+    assert (committed(coordinator), seen[-4:]) == (5, [1, 2, 3, 4])
+    assert set(cluster.topics["out"][0].values()) == {b"0-%d" % at for at in range(5)}
+
+
+async def test_a_run_repeats_what_followed_a_seek_also_if_the_loss_was_not_raised(
+    cluster, manual, coordinator, producer, caplog
+):
+    async def handle(record) -> None:
+        seen.append(record.offset)
+        if seen == [2]:
+            producer.send("out", b"x").cancel()
+            await producer.flush()
+        elif seen == [2, 3]:
+            raise KeyError
+        else:
+            manual.drain()
+
+    seen = []
+    await manual.poll(10_000)
+    await manual.commit()
+    manual.seek(T0, 2)
+    refuse_outputs(cluster, coordinator)
+    with suppress(KeyError):
+        await manual.run(handle)
+    await manual.run(handle)
+    assert seen == [2, 3, 2]
+    assert "reading begins at the last commit, because 1 record was not acknowledged" in caplog.text
+
+
+@pytest.mark.parametrize("group", ["g", None])
+async def test_reading_waits_for_room_in_the_producer(cluster, topic, member_of, read, group):
+    async def handle(record) -> None:
+        used.append(producer._accumulator.used_bytes)
+        producer.send("out", bytes(1_000))
+
+    topic(records=30)
+    [out], used = cluster.add_topic("out", 1), []
+    producer = Producer(
+        "b1:9092", connect=cluster.connect, random=Random(1), linger_ms=60_000, buffer_memory=5_000, batch_size=0
+    )
+    async with member_of(group) as consumer, producer:
+        consumer.assign([T0])
+        await read(consumer, handle, 29)
+    assert (len(out.values()), max(used) <= 2_500) == (30, True)
+
+
+async def test_each_running_handler_may_overdraw_the_buffer_by_its_size(cluster, topic, member_of):
+    async def handle(record) -> None:
+        running.add(record.partition)
+        await until(lambda: len(running) == 3)
+        for _ in range(4):
+            producer.send("out", bytes(1_000))
+        sent.add(record.partition)
+        if len(sent) == 3:
+            with pytest.raises(BufferFullError):
+                [producer.send("out", bytes(1_000)) for _ in range(10)]
+            consumer.drain()
+
+    topic(partitions=3, records=1)
+    cluster.add_topic("out", 1)
+    running, sent = set(), set()
+    producer = Producer("b1:9092", connect=cluster.connect, random=Random(1), linger_ms=60_000, buffer_memory=5_000)
+    async with member_of() as consumer, producer:
+        consumer.subscribe(["t"])
+        await consumer.run(handle, concurrency=3)
+        await producer.flush()
+        with pytest.raises(BufferFullError):
+            [producer.send("out", bytes(1_000)) for _ in range(5)]
+
+
+async def test_a_drain_does_not_wait_for_room(cluster, manual):
+    async def handle(record) -> None:
+        producer.send("stuck", bytes(3_000)).cancel()
+        asyncio.get_running_loop().call_later(0.01, manual.drain)
+
+    cluster.add_topic("stuck", -1)
+    producer = Producer("b1:9092", connect=cluster.connect, random=Random(1), buffer_memory=5_000)
+    await producer.start()
+    await manual.run(handle)
+    assert await manual.position(T0) == 1
+    await producer.stop(flush=False)
