@@ -73,6 +73,28 @@ def in_own_context(work: Awaitable[object]) -> Generator[Any, Any, None]:
             resume, given = steps.throw, error
 
 
+class _HandlerThread(threading.Thread):
+    """A daemon that does not pass this status on, so Python waits at the exit for the threads that a handler starts.
+
+    A new thread copies `daemon` from the thread that creates it. Within `run`, this one reports its own creator's value.
+    Python has decided by then that it will not wait for this thread.
+    """
+
+    def __init__(self, target: Callable[[], None], name: str) -> None:
+        super().__init__(target=target, name=name, daemon=True)
+        self._is_creator_daemon = threading.current_thread().daemon
+        self._has_begun = False
+
+    def run(self) -> None:
+        self._has_begun = True
+        super().run()
+
+    @property
+    def daemon(self) -> bool:  # type: ignore[override]
+        is_asked_by_handler = self._has_begun and threading.current_thread() is self
+        return self._is_creator_daemon if is_asked_by_handler else True
+
+
 class HandlerThreads:
     """Runs plain handlers. Unlike those of an executor, the threads do not keep the process alive if a handler hangs.
 
@@ -86,7 +108,7 @@ class HandlerThreads:
 
     def submit(self, handler: Callable[[_Record], object], record: _Record) -> Future[object]:
         if not self._idle.acquire(blocking=False):
-            threading.Thread(target=self._serve, name=f"raftkafka-handler_{self._count}", daemon=True).start()
+            _HandlerThread(self._serve, f"raftkafka-handler_{self._count}").start()
             self._count += 1
         future: Future[object] = Future()
         self._calls.put((future, partial(copy_context().run, handler, record)))

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.integration
 
 RK = Path(sys.executable).with_name("rk")
 TASKS = """
-import asyncio, os, sys, time
+import asyncio, os, sys, threading, time
 from raftkafka.client import RejectRecord
 
 def plain(record):
@@ -49,6 +49,9 @@ async def stubborn(record):
             await asyncio.to_thread(time.sleep, 600)
         except asyncio.CancelledError:
             pass
+
+def leaves_thread(record):
+    threading.Thread(target=lambda: (threading.main_thread().join(), time.sleep(0.2), plain(record))).start()
 
 def exits(record):
     sys.exit(int(record.value))
@@ -127,6 +130,14 @@ async def test_workers_that_start_at_once_set_up_their_group_and_do_the_backlog(
     assert "operator" not in "".join(each.said for each in workers)
     assert [each.value for each in await queue.cluster.records("dlq.g")] == [b"2"]
     assert await own_configs(Admin(queue.cluster.bootstrap)) == DEFAULTS
+
+
+async def test_a_drained_worker_waits_for_the_thread_that_a_job_has_started(queue, start):
+    await queue.put(1)
+    await (worker := start(queue.cluster, "leaves_thread")).says("takes the jobs")
+    await queue.consumed()
+    assert await worker.ends(signal.SIGTERM) == 0
+    assert "jobs 0" in worker.said
 
 
 async def test_an_operators_configs_stay(queue, start):
