@@ -187,7 +187,7 @@ def remove(
 
     A name matches the entries for exactly that name. With --prefixed, it matches those for exactly that prefix.
     Without --literal or --prefixed, the command fails if an entry for that prefix still allows access.
-    With --user and no resource, a denial stays if the user would gain access without it.
+    With --user, a denial stays if a user would gain access without it, unless --deny or --all is given.
     """
     from raftkafka.cli.acl_removal import left_without_acls, needed_denials, sparing
     from raftkafka.cli.session import run
@@ -207,7 +207,7 @@ def remove(
         for each in similar
     ]
 
-    retires = bool(given["user"]) and not (is_named or everything or permission)
+    withdraws = bool(given["user"]) and not (everything or permission)
 
     async def ask() -> tuple[list[AclBinding], set[AclBinding], list[AclBinding]]:
         async with admin_of(
@@ -219,13 +219,13 @@ def remove(
             kept = [each for each in before if each not in matching]
             is_open = await _is_open(admin) if left_without_acls(matching, kept) else False
             chosen, denials = filters, []
-            if retires:
+            if withdraws:
                 denials = needed_denials([*matching], kept, is_open=is_open is not False)
                 chosen = sparing(filters, matching, denials)
                 if visible is None:
                     say("denials stay, because checking them needs DESCRIBE on the cluster: --deny removes them")
             elif not everything:
-                _refuse_to_widen(matching, kept, is_open=bool(is_open and given["user"]))
+                _refuse_to_widen(matching, kept)
             left = set() if literal else _matching(before, similar) - matching
             removed = await admin.delete_acls(chosen)
             if is_open:
@@ -287,11 +287,11 @@ def _matching(acls: Sequence[AclBinding], filters: Sequence[AclFilter]) -> set[A
     return {each for each in acls if any(wanted.matches(each) for wanted in filters)}
 
 
-def _refuse_to_widen(removed: set[AclBinding], kept: Sequence[AclBinding], *, is_open: bool) -> None:
+def _refuse_to_widen(removed: set[AclBinding], kept: Sequence[AclBinding]) -> None:
     from raftkafka.cli.acl_removal import lifted_denial
     from raftkafka.model.errors import RaftKafkaError
 
-    denial = lifted_denial(sorted(removed, key=sentence), kept, is_open=is_open)
+    denial = lifted_denial(sorted(removed, key=sentence), kept)
     if denial is not None:
         raise RaftKafkaError(
             f"nothing was removed, because a denial matches too and a user may gain access ({sentence(denial)}): "

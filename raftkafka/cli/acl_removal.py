@@ -17,14 +17,14 @@ STRANGER: Final = Caller(principal="User:\0", host="\0")
 _IMPLIED = (AclOperation.DESCRIBE, AclOperation.DESCRIBE_CONFIGS)
 
 
-def lifted_denial(removed: Sequence[AclBinding], kept: Sequence[AclBinding], *, is_open: bool) -> AclBinding | None:
+def lifted_denial(removed: Sequence[AclBinding], kept: Sequence[AclBinding]) -> AclBinding | None:
     """A denial that goes along with allowing entries, although it may restrict an entry that stays.
 
     The operator most likely wants to withdraw access, and would grant some.
     """
     if all(each.permission_type == AclPermission.DENY for each in removed):
         return None
-    return next(iter(needed_denials(removed, kept, is_open=is_open)), None)
+    return next(iter(needed_denials(removed, kept, is_open=False)), None)
 
 
 def needed_denials(matching: Sequence[AclBinding], kept: Sequence[AclBinding], *, is_open: bool) -> list[AclBinding]:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import random
 from contextlib import nullcontext
+from itertools import product
 from types import SimpleNamespace
 
 import pytest
@@ -15,6 +17,9 @@ from raftkafka.cli.scripts.entry import run_tool
 from raftkafka.console.api.rights import Right, remove_right
 from raftkafka.metadata.idle_acls import why_idle
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.security.acls import Caller, Rights
+from tests.support.example_counts import examples
 
 
 class Stored:
@@ -73,7 +78,8 @@ def test_repeated_options_give_every_combination(stored):
     ("options", "removed"),
     [
         ("--topic hr", {"may write topic hr", "may create topic hr"}),
-        ("--topic hr --prefixed", {"may not read topic hr*"}),
+        ("--topic hr --prefixed", set()),
+        ("--topic hr --prefixed --deny", {"may not read topic hr*"}),
         ("write --topic hr", {"may write topic hr"}),
         ("--topic *", {"may read topic *"}),
         ("--deny", {"may not read topic hr*"}),
@@ -113,12 +119,55 @@ def test_a_name_begins_no_line_on_a_terminal(stored, capsys, monkeypatch, is_ter
 
 @pytest.mark.parametrize("grant", ["read --user a --topic *", "all --user * --topic h --prefixed"])
 @pytest.mark.parametrize(("choice", "left"), [("--allow", 2), ("--deny", 2), ("--all", 1)])
-def test_withdrawing_a_right_lifts_no_denial_unasked(stored, grant, choice, left):
+@pytest.mark.parametrize("user", ["", "--user a"])
+def test_withdrawing_a_right_lifts_no_denial_unasked(stored, grant, choice, left, user):
     before = stored.after(
         f"allow {grant}", "deny read --user a --topic hr --host ::1", "allow write --user a --topic hr"
     )
-    assert stored.after("remove --user a --topic hr", code=1) == before
-    assert len(stored.after(f"remove --user a --topic hr {choice}")) == left
+    assert stored.after("remove --topic hr", code=1) == before
+    assert len(stored.after(f"remove {user} --topic hr {choice}")) == left
+
+
+@pytest.mark.parametrize(
+    "resource", ["--topic r", "--group r", "--transactional-id r", "--subject r", "--cluster", "--topic r --prefixed"]
+)
+def test_a_user_loses_the_rights_on_a_resource_and_keeps_only_the_needed_denial(stored, capsys, resource):
+    options = f"--user a {resource}"
+    others = stored.after(f"allow alter --user * {resource}", "allow read --user a --topic other")
+    staying = stored.after(f"deny alter {options}")
+    stored.after(f"allow read write {options}", f"deny delete {options}")
+    for _ in range(2):
+        capsys.readouterr()
+        assert stored.after(f"remove {options}") == staying
+        (notice,) = capsys.readouterr().err.splitlines()
+        assert "this denial stays" in notice
+        assert "User:a may not alter" in notice
+    assert stored.after(f"remove {options} --deny") == others
+
+
+@pytest.mark.long
+def test_removing_the_entries_of_a_user_gives_no_user_a_right(stored):
+    users, hosts, names = ("a", "b", "*"), ("", "--host ::1"), ("h", "hr", "h --prefixed", "hr --prefixed", "*")
+    operations = ("read", "write", "describe", "all")
+
+    def granted():
+        rights = Rights(stored.acls)
+        callers = [Caller(principal=f"User:{user}", host=host) for user in "abc" for host in ("::1", "::2")]
+        asked = product(
+            callers, (AclOperation.READ, AclOperation.WRITE, AclOperation.DESCRIBE), ("h", "hr", "hrs", "x")
+        )
+        return {each for each in asked if rights.allows(each[0], each[1], AclResourceType.TOPIC, each[2])}
+
+    for _ in range(examples(300)):
+        stored.acls.clear()
+        for _ in range(8):
+            kind, operation, user, host, name = map(random.choice, (("allow", "deny"), operations, users, hosts, names))
+            stored.after(f"{kind} {operation} --user {user} {host} --topic {name}")
+        before = granted()
+        resource = random.choice(["", *[f"--topic {each}" for each in names]])
+        options = f"{random.choice(['', *operations])} --user {random.choice(users)} {random.choice(hosts)} {resource}"
+        stored.after(f"remove {options}" + ("" if "--prefixed" in options else " --literal"))
+        assert granted() <= before, options
 
 
 @pytest.mark.parametrize("options", ["", "--json", "--host *", "read write", "--user b"])
@@ -151,19 +200,20 @@ def test_a_denial_stays_if_its_resource_may_open_without_it(stored, capsys, is_o
 @pytest.mark.parametrize("choice", ["--user a --topic hr --all", "--topic hr"])
 def test_a_resource_opens_only_on_request_and_with_a_warning(stored, capsys, choice):
     stored.is_open = ["true"]
-    before = stored.after("allow write --user a --topic hr", "deny read --user a --topic hr")
-    assert stored.after("remove --user a --topic hr", code=1) == before
+    denial = stored.after("deny read --user a --topic hr")
+    assert stored.after("allow write --user a --topic hr", "remove --user a --topic hr") == denial
     assert stored.after(f"remove {choice}") == set()
     assert capsys.readouterr().err.count("topic hr has lost its last entry") == 1
 
 
-def test_denials_that_cannot_be_checked_stay(stored, capsys, monkeypatch):
+@pytest.mark.parametrize("resource", ["", "--topic news --topic t"])
+def test_denials_that_cannot_be_checked_stay(stored, capsys, monkeypatch, resource):
     async def hidden(_):
         return None
 
     monkeypatch.setattr(acl, "_visible", hidden)
     staying = stored.after("deny read --user a --topic news")
-    assert stored.after("allow write --user a --topic t", "remove --user a") == staying
+    assert stored.after("allow write --user a --topic t", f"remove --user a {resource}") == staying
     assert "denials stay" in capsys.readouterr().err
 
 
