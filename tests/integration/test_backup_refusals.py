@@ -127,6 +127,19 @@ async def test_one_of_several_clusters_must_be_chosen(tmp_path):
         assert await contents(new, "t") == list(enumerate(range(100, 110)))
 
 
+async def test_a_topic_comes_from_the_own_backup_only_while_the_other_cluster_runs(tmp_path):
+    options = {"properties": with_backup(tmp_path), "topics": ["t"]}
+    async with Cluster(**options) as east, Admin(east.bootstrap) as admin:
+        await write(east, "t", range(10))
+        await until_saved(admin)
+        async with Cluster(**options) as west, Admin(west.bootstrap) as other:
+            await write(west, "t", range(100, 110))
+            await until_saved(other)
+            await restore(admin, topic="t", new_name="copy")
+        assert await contents(east, "copy") == numbered(0, 10)
+        await assert_refused(admin, E.INVALID_REQUEST, "choose with --cluster", topic="t", new_name="second")
+
+
 async def test_a_verification_names_the_backup_that_it_has_checked(tmp_path):
     other = await saved_cluster(tmp_path)
     async with Cluster(properties=with_backup(tmp_path), topics=["t"]) as new, Admin(new.bootstrap) as admin:

@@ -53,21 +53,21 @@ def backup_for_cluster(backups: Sequence[Catalog], *, own_prefix: str, at_ms: in
     """
     with_topics = [each for each in backups if _may_have_any_topic(each, at_ms)]
     of_other_clusters = [each for each in backups if each.prefix != own_prefix]
-    return _only(with_topics or of_other_clusters or backups, own_prefix)
+    return only(with_topics or of_other_clusters or backups, own_prefix)
 
 
-def backup_for_topic(backups: Sequence[Catalog], topic: str, *, own_prefix: str, at_ms: int) -> Catalog:
-    """The backup for a restore of one topic. May pause.
+def backups_for_topic(backups: Sequence[Catalog], topic: str, *, own_prefix: str, at_ms: int) -> list[Catalog]:
+    """The backups that a restore of one topic may mean. There is at least one. May pause.
 
-    A client may have created the name in a cluster that replaces a lost one. So the cluster's own backup is preferred only
-    to the one from which its topic was restored.
+    A client may have created the name in a cluster that replaces a lost one. So the cluster's own backup displaces only
+    the one from which its topic was restored. `neighbours` may rule out the others.
     """
     with_topic = [each for each in backups if _may_have_topic(each, topic, at_ms)]
     if not with_topic:
-        return _own_or_only(backups, own_prefix)
+        return [_own_or_only(backups, own_prefix)]
     for own in [each for each in with_topic if each.prefix == own_prefix]:
         with_topic = [each for each in with_topic if each is own or not _continues(own, each, topic)]
-    return _only(with_topic, own_prefix)
+    return with_topic
 
 
 def _continues(own: Catalog, other: Catalog, name: str) -> bool:
@@ -107,10 +107,10 @@ def _begins_after(backup: Catalog, at_ms: int) -> bool:
 
 def _own_or_only(backups: Sequence[Catalog], own_prefix: str) -> Catalog:
     own = [each for each in backups if each.prefix == own_prefix]
-    return _only(own or backups, own_prefix)
+    return only(own or backups, own_prefix)
 
 
-def _only(backups: Sequence[Catalog], own_prefix: str) -> Catalog:
+def only(backups: Sequence[Catalog], own_prefix: str) -> Catalog:
     """The one backup that is left. Among several, the operator must choose."""
     if len(backups) > 1:
         choices = some([_described(each, own_prefix) for each in backups], NAMES_MAX)

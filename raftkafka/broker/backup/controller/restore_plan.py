@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from raftkafka.broker.backup.controller import earlier_records, point_choice, restore_notes
+from raftkafka.broker.backup.controller import earlier_records, neighbours, point_choice, restore_notes
 from raftkafka.broker.backup.controller.point_choice import NAMES_MAX, time_of
 from raftkafka.broker.backup.reader import BackupReader, Catalog
 from raftkafka.broker.controller.context import ControllerContext
@@ -48,10 +48,9 @@ async def plan_restore(
     image_before = context.store.image  # The listing has every restore point that this image knows of.
     backups = await point_choice.find_backups(reader, request.source.cluster)
     point_choice.refuse_future(backups, request.at_ms, now_ms=now_ms)
-    if request.topic and len(backups) > 1:
-        backups = [each for each in backups if not await _is_own_without_topic(context, reader, each, request)]
-    backup = await in_slices(_choose_backup, backups, context.store.image, request)
+    backup, on_backup = await _choose_backup(context, reader, backups, request)
     point, notes = await _find_point(context, reader, backup, request)
+    notes += on_backup
     if not request.allows_partial:
         notes += await _compare_with_partial(context, reader, backup, point, request)
     notes += await _compare_across_clocks(reader, backup, point, request)
@@ -69,6 +68,29 @@ async def plan_restore(
         raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, text)
     report = await in_slices(_report, context, backup, point, request, notes)
     return RestorePlan(prefix=backup.prefix, point=point, report=report)
+
+
+async def _choose_backup(
+    context: ControllerContext, reader: BackupReader, backups: Sequence[Catalog], request: RestoreBackup
+) -> tuple[Catalog, list[str]]:
+    """The backup for the request, and the notes on that choice."""
+    own_prefix, at_ms = context.store.image.claim.prefix, request.at_ms
+    if not request.topic:
+        return await in_slices(point_choice.backup_for_cluster, backups, own_prefix=own_prefix, at_ms=at_ms), []
+
+    if len(backups) > 1:
+        backups = [each for each in backups if not await _is_own_without_topic(context, reader, each, request)]
+    fitting = await in_slices(
+        point_choice.backups_for_topic, backups, request.topic, own_prefix=own_prefix, at_ms=at_ms
+    )
+    own = next((each for each in fitting if each.prefix == own_prefix), None)
+    others = [each for each in fitting if each is not own]
+    if own is not None and others and await neighbours.are_all(reader, others, context.store.image):
+        named = some([each.newest_readable.image.cluster_id for each in others], NAMES_MAX)
+        return own, [
+            f"other running clusters have saved a topic of this name too: {named}; --cluster chooses the backup"
+        ]
+    return point_choice.only(fitting, own_prefix), []
 
 
 async def _is_own_without_topic(
@@ -172,13 +194,6 @@ def size_of(point: Point, topics: Sequence[Topic]) -> int:
     """About how many bytes the restore point has of these topics. May pause."""
     keys = (TopicIdPartition(topic.topic_id, partition.index) for topic in topics for partition in topic.partitions)
     return sum([point.trails[key].size_from(0) for key in sliced(keys)])
-
-
-def _choose_backup(backups: Sequence[Catalog], image: Image, request: RestoreBackup) -> Catalog:
-    own_prefix = image.claim.prefix
-    if request.topic:
-        return point_choice.backup_for_topic(backups, request.topic, own_prefix=own_prefix, at_ms=request.at_ms)
-    return point_choice.backup_for_cluster(backups, own_prefix=own_prefix, at_ms=request.at_ms)
 
 
 def _hint_at_partial_point(backup: Catalog, chosen: PointId, at_ms: int) -> str | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import replace
 
 import pytest
@@ -10,10 +11,10 @@ from raftkafka.broker.backup.controller import point_choice
 from raftkafka.broker.backup.controller.point_choice import CLOCK_SLACK_MS, choose_point, is_next_time_doubtful
 from raftkafka.broker.backup.controller.restore_plan import PARTIAL_LEAD_MS, plan_restore
 from raftkafka.metadata.commands import AddAcl, NoteSaved, SetScramCredential
-from raftkafka.metadata.links import Mirror
+from raftkafka.metadata.links import Link, Mirror
 from raftkafka.model.api.backup import BackupSource, RestoreBackup
-from raftkafka.model.api.links import MirrorState
-from raftkafka.model.backup import AT_NEWEST, RESTORE_MARK, RestoreReport, Saved
+from raftkafka.model.api.links import LinkSettings, MirrorState
+from raftkafka.model.backup import AT_NEWEST, RESTORE_MARK, Restore, RestoreReport, RestoreState, Saved
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import ScramCredential
 from raftkafka.storage.backup.names import PointId
@@ -117,7 +118,7 @@ async def test_a_restore_point_without_topics_is_taken_only_if_its_prefix_is_nam
     ],
     ids=["restored from it", "created by a client", "from a third cluster", "deleted"],
 )
-async def test_the_own_backup_of_a_topic_is_preferred_only_to_the_one_from_which_it_was_restored(
+async def test_the_own_backup_of_a_topic_is_preferred_to_a_lost_one_only_if_that_is_the_one_from_which_it_was_restored(
     here, own_topics, chosen
 ):
     origin = Mirror(link="", source_topic_id=topic("orders").topic_id, state=MirrorState.PROMOTED)
@@ -125,6 +126,89 @@ async def test_the_own_backup_of_a_topic_is_preferred_only_to_the_one_from_which
     here.backup().add(1_000, "orders")
     here.backup(OWN).add(2_000, restored).add(3_000, *[restored if each == "orders" else each for each in own_topics])
     assert await here.choice(topic="orders") == chosen
+
+
+def later(delay_s, action, *arguments, **options):
+    asyncio.get_running_loop().call_later(delay_s, lambda: action(*arguments, **options))
+
+
+@pytest.mark.parametrize("own_topics", [[topic("orders", life=2)], []], ids=["it exists", "it was deleted"])
+@pytest.mark.parametrize("clock_ms", [0, 1_000_000, 9_000_000_000], ids=["behind", "right", "ahead"])
+async def test_the_own_backup_is_preferred_to_another_only_while_that_grows(here, clock_ms, own_topics):
+    here.backup(OWN).add(1_000, topic("orders", life=2)).add(2_000, *own_topics)
+    west = here.backup("west").add(clock_ms, "orders").add(clock_ms + 10_000, "orders")
+    assert await here.choice(topic="orders") is AMBIGUOUS
+    later(15, west.add, clock_ms + 20_000, "orders", is_complete=False)
+    assert await here.choice(topic="orders") == (OWN, 2_000 if own_topics else 1_000)
+    assert "other running clusters have saved a topic of this name too: west-id;" in here.told
+    assert await here.choice(topic="orders") is AMBIGUOUS
+
+
+async def test_one_backup_that_does_not_grow_makes_the_operator_choose(here):
+    here.backup(OWN).add(1_000, topic("orders", life=2))
+    west, lost = here.backup("west").add(1_000, "orders"), here.backup().add(1_000, "orders")
+    later(1, west.add, 2_000, "orders")
+    assert await here.choice(topic="orders") is AMBIGUOUS
+    later(1, west.add, 3_000, "orders")
+    later(9, lost.add, 3_000, "orders")
+    assert await here.choice(topic="orders") == (OWN, 1_000)
+
+
+async def test_a_damaged_an_older_or_a_deleted_point_is_no_sign_of_life(here):
+    here.backup(OWN).add(1_000, topic("orders", life=2))
+    lost = here.backup().add(1_000, "orders").add(2_000, "orders").add(3_000, "orders")
+    lost.damage(3)
+    objects, first = here.bucket.objects, lost.newest.kept[0].name("lost")
+    later(1, objects.update, {first: objects.pop(first)})
+    later(3, objects.clear)
+    assert await here.choice(topic="orders") is AMBIGUOUS
+
+
+async def test_a_growing_backup_decides_only_for_a_topic_of_the_own_one(here):
+    here.backup(OWN).add(1_000, "bills")
+    others = [here.backup(each).add(1_000, "orders") for each in ("east", "west")]
+    for fields in ({"topic": "orders"}, {}):
+        for each in others:
+            later(1, each.add, 2_000, "orders")
+        assert await here.choice(**fields) is AMBIGUOUS
+
+
+@pytest.mark.parametrize("tie", ["id", "link", "restore", "copy", "copy of a deleted topic", None])
+async def test_a_running_cluster_that_this_one_may_replace_makes_the_operator_choose(here, tie):
+    here.backup(OWN).add(1_000, topic("orders", life=2))
+    old = here.backup("old").add(1_000, "orders", "bills", "gone").add(2_000, "orders", "bills")
+
+    def source(kind):
+        return "old" if tie == kind else "older"
+
+    origin = topic({"copy": "bills", "copy of a deleted topic": "gone"}.get(tie, "foreign"))
+    copy = topic("copy", mirror=Mirror(link="", source_topic_id=origin.topic_id, state=MirrorState.PROMOTED))
+    access = {"settings": LinkSettings(bootstrap_servers="unused"), "sealed_access": b"", "security_protocol": ""}
+    ended = {"sealed_source": b"", "topic": "", "new_name": "", "report": RestoreReport(), "state": RestoreState.DONE}
+    restore = Restore(restore_id="earlier", point=old.newest.id.name(source("restore")), **ended)
+    here.image = replace(
+        here.image,
+        cluster_id=f"{source('id')}-id",
+        links={"link": Link(name="link", source_cluster_id=f"{source('link')}-id", **access)},
+        backup=replace(here.image.backup, restore=restore),
+        topics={copy.topic_id: copy},
+    )
+    later(1, old.add, 3_000, "orders")
+    assert await here.choice(topic="orders") == (AMBIGUOUS if tie else (OWN, 1_000))
+
+
+@pytest.mark.parametrize(("times_ms", "waited_s"), [([0], 20), ([0, 3_600_000], 20), ([0, 1_000, 1_001], 7)])
+async def test_the_wait_for_a_sign_of_life_follows_the_other_backup_and_ends_before_the_request(
+    here, times_ms, waited_s
+):
+    here.backup(OWN).add(1_000, topic("orders", life=2))
+    lost = here.backup()
+    for time_ms in times_ms:
+        lost.add(time_ms, "orders")
+    now = asyncio.get_running_loop().time  # It is virtual.
+    began = now()
+    assert await here.choice(topic="orders") is AMBIGUOUS
+    assert now() - began == pytest.approx(waited_s, abs=0.6)
 
 
 async def test_among_foreign_backups_a_copy_is_not_preferred_to_its_origin(here):
