@@ -35,8 +35,8 @@ _DURATION: Final = re.compile(
 class GroupConfig:
     """The definition of a config. `broker_key` names the broker setting that supplies the default, if Kafka has one.
 
-    A config with a `field` overrides that field of the `section` of `GroupSettings`, which also has its default. If it
-    has a `broker_key` too, the section has its bounds. The others are stored and have no effect.
+    A config with a `field` overrides that field of the `section` of `GroupSettings`, which also has its default. If
+    it `is_bounded`, the section has its bounds too. The others are stored and have no effect.
 
     `is_hidden`: Kafka describes it only if the group sets it. `ours`: Kafka has no such config.
     """
@@ -50,10 +50,7 @@ class GroupConfig:
     meaning: str = "stored for compatibility; has no effect"
     is_hidden: bool = False
     ours: bool = False
-
-    @property
-    def is_bounded(self) -> bool:
-        return bool(self.field and self.broker_key)
+    is_bounded: bool = False
 
     def is_shown(self, *, is_named: bool) -> bool:
         """Whether it is described while it is not set. A request that names no configs gets the same ones as from Kafka."""
@@ -72,6 +69,7 @@ def _bounded(name: str) -> _Row:
         section=name.partition(".")[0],
         field=key.field,
         meaning=key.meaning,
+        is_bounded=True,
     )
 
 
@@ -82,9 +80,9 @@ def _share_only(name: str, kind: ConfigType, parse: Parser, meaning: str, *, fie
     return name, GroupConfig(kind=kind, parse=parse, default=default, section="share", field=field, meaning=meaning)
 
 
-def _backoff(name: str, meaning: str) -> _Row:
+def _backoff(name: str, meaning: str, *, broker_key: str = "") -> _Row:
     _, config = _share_only(name, ConfigType.INT, parsers.integer(0), meaning)
-    return name, replace(config, ours=True)
+    return name, replace(config, broker_key=broker_key, ours=True)
 
 
 def _number(name: str, default: int, low: int, high: int = INT32_MAX, *, is_hidden: bool = False) -> _Row:
@@ -184,6 +182,7 @@ GROUP_CONFIGS: Final[Mapping[str, GroupConfig]] = dict(
         _backoff(
             "share.retry.backoff.ms",
             "wait before the second delivery of a record, doubled for each further delivery; 0: no wait",
+            broker_key="group.share.retry.backoff.ms",
         ),
         _bounded("share.session.timeout.ms"),
         _number("streams.acceptable.recovery.lag", 10_000, 0, INT64_MAX, is_hidden=True),

@@ -74,6 +74,8 @@ def node_properties(
         "group.share.min.record.lock.duration.ms": "1",
         "group.share.min.delivery.count.limit": "1",
         "group.share.min.partition.max.record.locks": "1",
+        # Otherwise a worker would wait 45 s in all before a failing job gets its dead letter.
+        "group.share.retry.backoff.ms": "0",
         "cluster.secret.file": str(secret),
         "object.store.url": f"file://{directory.with_name(OBJECTS)}",
     }

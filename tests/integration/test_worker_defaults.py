@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import subprocess
+import sys
 import threading
 import time
 from contextlib import suppress
@@ -11,13 +13,15 @@ from contextvars import ContextVar
 import pytest
 
 from raftkafka.client import BlockingProducer, Producer, ShareConsumer, WrongThreadError
-from raftkafka.testing import Cluster
+from raftkafka.testing import BlockingCluster, Cluster
+from raftkafka.testing.properties import node_properties
 from tests.support.clusters import PATIENCE_S
 from tests.support.worker_queue import SHORT_LOCK, Queue, accept, polled, until
 
 pytestmark = pytest.mark.integration
 
 LIMIT = "share.delivery.count.limit"
+DEFAULT_BACKOFF = "group.share.retry.backoff.ms"
 HOLD_S = 1.0
 """With `SHORT_LOCK` and a lower `max_hold_ms`."""
 HOUR_MS = 3_600_000
@@ -32,6 +36,18 @@ async def queue():
         yield found
 
 
+@pytest.fixture
+def as_in_production(monkeypatch):
+    """The nodes of test clusters do not set a back-off."""
+
+    def without_backoff(*arguments, **options):
+        properties = node_properties(*arguments, **options)
+        del properties[DEFAULT_BACKOFF]
+        return properties
+
+    monkeypatch.setattr("raftkafka.testing.node_files.node_properties", without_backoff)
+
+
 def either(handler, is_plain):
     async def on_the_loop(record):
         handler(record)
@@ -44,6 +60,7 @@ def either(handler, is_plain):
 
 @pytest.mark.release
 @pytest.mark.parametrize("outage_s", [5, 30])
+@pytest.mark.usefixtures("as_in_production")
 async def test_a_short_outage_gives_up_no_job(outage_s):
     async def scenario(jobs, concurrency, is_plain, configs):
         async with Cluster(topics=["jobs"]) as cluster:
@@ -92,6 +109,64 @@ async def test_the_worker_adds_no_wait_to_a_back_off_or_a_last_attempt(queue, co
     async with queue.worker(lambda record: 1 / 0, redelivery_delay_ms=HOUR_MS):
         await queue.consumed()
     assert await queue.states() == [("exhausted", int(configs.get(LIMIT, 5)))]
+
+
+FAILING_WORKER = """
+import asyncio, sys
+from raftkafka.client import ShareConsumer
+
+async def main():
+    async with ShareConsumer(sys.argv[1], group_id="g") as consumer:
+        consumer.subscribe(["jobs"])
+        await consumer.run(lambda record: 1 / 0)
+
+asyncio.run(main())
+"""
+
+
+@pytest.mark.parametrize("processes", [False, True])
+def test_a_failing_job_of_another_process_is_given_up_within_the_default_timeout_of_a_test_cluster(processes):
+    with BlockingCluster(topics=["jobs"], processes=processes) as cluster:
+        cluster.configure_group("g", {"share.auto.offset.reset": "earliest", LIMIT: "10"})
+        with BlockingProducer(cluster.bootstrap) as producer:
+            producer.send("jobs", b"job")
+        with subprocess.Popen([sys.executable, "-c", FAILING_WORKER, cluster.bootstrap]) as worker:
+            try:
+                cluster.wait_until_consumed("jobs", "g")
+            finally:
+                worker.kill()
+
+
+async def gap_between_attempts(cluster, **options):
+    await (queue := Queue(cluster)).configure({})
+    await queue.put(1)
+    times = []
+
+    async def fail_once(record):
+        times.append(time.monotonic())
+        assert len(times) > 1
+        consumer.drain()
+
+    async with ShareConsumer(cluster.bootstrap, group_id="g", **options) as consumer, asyncio.timeout(PATIENCE_S):
+        consumer.subscribe(["jobs"])
+        await consumer.run(fail_once)
+    return times[1] - times[0]
+
+
+async def test_a_test_cluster_keeps_a_delay_that_the_program_passes_even_if_it_equals_the_default():
+    async with Cluster(topics=["jobs"]) as cluster:
+        assert await gap_between_attempts(cluster, redelivery_delay_ms=3_000) > 2.9
+
+
+@pytest.mark.usefixtures("as_in_production")
+async def test_a_failed_job_waits_by_default_in_other_clusters():
+    async with Cluster(topics=["jobs"]) as cluster:
+        assert await gap_between_attempts(cluster) > 2.9
+
+
+async def test_the_back_off_of_the_brokers_applies_to_a_group_without_its_own():
+    async with Cluster(topics=["jobs"], properties={DEFAULT_BACKOFF: "1000"}) as cluster:
+        assert await gap_between_attempts(cluster) > 0.9
 
 
 async def test_the_clock_of_the_test_cluster_ends_a_wait(queue):

@@ -61,7 +61,7 @@ Unlike Kafka, a node rejects these settings:
 | `replica.fetch.wait.max.ms` above `replica.lag.time.max.ms` | Followers would fall out of sync. |
 
 Unlike Kafka, a node starts with invalid or contradictory `group.consumer.*`, `group.share.*` and `errors.deadletterqueue.*` settings, and with assignors or
-group protocols that it lacks. It reports and ignores these values.
+group protocols that it lacks. It reports and ignores these values. Only an invalid `group.share.retry.backoff.ms` is an error.
 """
 
 _TOPICS_AND_ERRORS: Final = """
@@ -85,6 +85,7 @@ A share group, or a group with `group.protocol=consumer`, gets its timeouts and 
 | `share.record.lock.duration.ms` | `group.share.record.lock.duration.ms` | 15,000 to 60,000 |
 | `share.delivery.count.limit` | `group.share.delivery.count.limit` | 2 to 10 |
 | `share.partition.max.record.locks` | `group.share.partition.max.record.locks` | 100 to 4,000 |
+| `share.retry.backoff.ms` (*ours*) | `group.share.retry.backoff.ms` | none |
 
 These configs of share groups have no broker setting:
 
@@ -93,8 +94,7 @@ These configs of share groups have no broker setting:
 | `share.auto.offset.reset` | `latest` | where a new group starts: `latest`, `earliest`, or an age such as `by_duration:PT1H` |
 | `share.isolation.level` | `read_uncommitted` | `read_committed` keeps the records of open and aborted transactions from the group |
 | `share.renew.acknowledge.enable` | `true` | allow members to renew their locks |
-| `share.retry.backoff.ms` (*ours*) | `0` | wait before the second delivery of a record, doubled for each further delivery |
-| `share.retry.backoff.max.ms` (*ours*) | `300000` | limit for that doubling; a lower value keeps the wait constant |
+| `share.retry.backoff.max.ms` (*ours*) | `300000` | limit for `share.retry.backoff.ms`, the wait before a record's second delivery, which doubles for each further one; a lower value keeps the wait constant |
 | `errors.deadletterqueue.topic.name` | | topic that gets a dead letter for each record that is rejected or reaches the delivery limit |
 | `errors.deadletterqueue.copy.record.enable` | `false` | copy the key and value of such a record into its dead letter |
 

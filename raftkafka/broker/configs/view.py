@@ -62,7 +62,7 @@ class ConfigView:
     def group_config(self, name: str, own: str | None) -> DescribedConfig:
         """The config `name` of a group that sets it to `own`, or does not set it."""
         config = GROUP_CONFIGS[name]
-        if config.is_bounded:
+        if config.field and config.broker_key:
             behind = self._behind((config.broker_key,))
             value = _text(_field(self.settings, BY_NAME[config.broker_key]))
         else:

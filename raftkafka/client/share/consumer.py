@@ -31,7 +31,7 @@ from raftkafka.client.share.fetcher import ShareFetcher
 from raftkafka.client.share.holdings import VERDICTS
 from raftkafka.client.share.member import ShareMember
 from raftkafka.client.share.polls import Polls
-from raftkafka.client.share.settings import CancelOverdue, ShareSettings
+from raftkafka.client.share.settings import REDELIVERY_DELAY_MS, CancelOverdue, ShareSettings
 from raftkafka.client.share.verdicts import Handler
 from raftkafka.client.share.workers import Running, Workers
 from raftkafka.client.types import NothingToReadError, NotRunningError, ShareRecord
@@ -54,8 +54,9 @@ class ShareConsumer:
     its isolation level, its locks and its retries are configs of the group.
 
     In `run`, a failed record waits `redelivery_delay_ms` after its first delivery, and twice as long after each further
-    one, unless the group sets `share.retry.backoff.ms`. `cancel_overdue` says in which attempts a handler is cancelled
-    after `max_hold_ms`: "except_last", "always" or "never".
+    one, unless the group sets `share.retry.backoff.ms`. If the argument is left out, the record does not wait either
+    where the brokers set `group.share.retry.backoff.ms`, as those of a test cluster do. `cancel_overdue` says in which
+    attempts a handler is cancelled after `max_hold_ms`: "except_last", "always" or "never".
 
     `on_acknowledgement_failed` is called on the event loop with each acknowledgement that the broker has not confirmed.
     Without it, the consumer logs a warning. The other arguments are those of `Consumer`.
@@ -70,7 +71,7 @@ class ShareConsumer:
         max_poll_records: int = 500,
         max_hold_ms: int = 3_600_000,
         cancel_overdue: CancelOverdue = "except_last",
-        redelivery_delay_ms: int = 3_000,
+        redelivery_delay_ms: int = REDELIVERY_DELAY_MS,
         on_acknowledgement_failed: Callable[[AcknowledgementFailure], object] | None = None,
         fetch_min_bytes: int = 1,
         fetch_max_bytes: int = 52_428_800,

@@ -44,7 +44,7 @@ class Jobs(Generic[_Runner]):
     def __init__(self, buffer: Buffer, settings: ShareSettings, concurrency: int, running: dict[Job, _Runner]) -> None:
         self.running = running
         self.deadlines = Deadlines(settings)
-        self.retries = Retries(settings.redelivery_delay_ms / 1000)
+        self.retries = Retries(settings.redelivery_delay_ms / 1000, is_default=settings.has_default_delay)
         self.needs_rules = False
         self.startable = 0
         self.is_draining = False

@@ -33,11 +33,12 @@ class _Waiting(NamedTuple):
 
 
 class Retries:
-    """`rules` is read-only."""
+    """`rules` is read-only. A delay that `is_default` gives way to the brokers' back-off, and any delay to the group's."""
 
-    def __init__(self, first_delay_s: float) -> None:
+    def __init__(self, first_delay_s: float, *, is_default: bool) -> None:
         self.rules = GroupRules()
         self._first_delay_s = first_delay_s
+        self._is_default = is_default
         self._heap: list[_Waiting] = []
         self._numbers = count()
 
@@ -46,8 +47,10 @@ class Retries:
         return len(self._heap) >= WAITING_MAX
 
     def delay_s(self, lot: Lot, delivery_count: int) -> float:
+        if self.rules.has_backoff or (self._is_default and self.rules.has_default_backoff):
+            return 0.0
         # The broker delivers nothing else to the holder of a suspect.
-        if self.rules.has_backoff or self.rules.is_last(delivery_count) or lot.caution is Caution.ALONE:
+        if self.rules.is_last(delivery_count) or lot.caution is Caution.ALONE:
             return 0.0
         return self._first_delay_s * min(1 << (delivery_count - 1), GROWTH_MAX)
 

@@ -16,11 +16,15 @@ LOWEST_LIMIT: Final = 2
 
 
 class GroupRules(NamedTuple):
-    """The defaults stand for configs that the worker cannot read. A group also `has_backoff` if it has set it to 0."""
+    """The defaults stand for configs that the worker cannot read.
+
+    `has_backoff`: the group sets a back-off. `has_default_backoff`: the broker's settings supply one. Both count 0 too.
+    """
 
     limit: int | None = None
     has_backoff: bool = False
     has_letters: bool = False
+    has_default_backoff: bool = False
 
     def is_last(self, delivery_count: int) -> bool:
         return self.limit is not None and delivery_count >= self.limit
@@ -34,6 +38,11 @@ class GroupRules(NamedTuple):
 
 def rules_of(configs: Sequence[DescribedConfig]) -> GroupRules:
     values = {each.name: each.value for each in configs}
-    own = {each.name for each in configs if each.source == ConfigSource.DYNAMIC_GROUP_CONFIG}
+    source = next((each.source for each in configs if each.name == BACKOFF), None)
     limit = values.get(LIMIT)
-    return GroupRules(int(limit) if limit else None, BACKOFF in own, bool(values.get(LETTERS)))
+    return GroupRules(
+        limit=int(limit) if limit else None,
+        has_backoff=source == ConfigSource.DYNAMIC_GROUP_CONFIG,
+        has_letters=bool(values.get(LETTERS)),
+        has_default_backoff=source == ConfigSource.STATIC_BROKER_CONFIG,
+    )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal, get_args
+from typing import Final, Literal, get_args
 
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ConfigurationError
@@ -11,6 +11,13 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import GroupId
 
 CancelOverdue = Literal["except_last", "always", "never"]
+
+
+class _Default(int):
+    """A default that can be told from the same number in a program."""
+
+
+REDELIVERY_DELAY_MS: Final[int] = _Default(3_000)
 
 
 @frozen
@@ -27,6 +34,11 @@ class ShareSettings:
     check_crcs: bool
     request_timeout_s: float
     backoff: Backoff
+
+    @property
+    def has_default_delay(self) -> bool:
+        """Whether the program has left out `redelivery_delay_ms`."""
+        return self.redelivery_delay_ms is REDELIVERY_DELAY_MS
 
     def __post_init__(self) -> None:
         if not isinstance(self.group_id, str):

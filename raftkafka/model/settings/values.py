@@ -234,7 +234,7 @@ class ShareGroupSettings(Overridable):
     auto_offset_reset: str = "latest"  # share.auto.offset.reset
     isolation_level: str = "read_uncommitted"  # share.isolation.level
     renew_acknowledge_enable: bool = True  # share.renew.acknowledge.enable
-    retry_backoff_ms: int = 0  # share.retry.backoff.ms
+    retry_backoff_ms: int = 0  # group.share.retry.backoff.ms
     retry_backoff_max_ms: int = 300_000  # share.retry.backoff.max.ms
     dead_letter_topic: str = ""  # errors.deadletterqueue.topic.name
     copies_records: bool = False  # errors.deadletterqueue.copy.record.enable

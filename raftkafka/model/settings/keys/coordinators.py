@@ -99,8 +99,10 @@ KEYS: Final = (
         "how a group with members may change its protocol: `upgrade` from classic, `downgrade` to classic, `bidirectional` or `disabled`",
     ),
     *[
-        Key(name=name, section="groups.share", field=field, parse=parse, is_lenient=True, meaning=meaning)
-        for name, field, parse, meaning in share_groups.ROWS
+        Key(
+            name=name, section="groups.share", field=field, parse=parse, ours=ours, is_lenient=not ours, meaning=meaning
+        )
+        for name, field, parse, meaning, ours in share_groups.ROWS
     ],
     row(
         "offsets.retention.minutes",

@@ -24,6 +24,7 @@ class Row(NamedTuple):
     field: str
     parse: Parser
     meaning: str
+    ours: bool = False
 
 
 def _row(name: str, parse: Parser, meaning: str) -> Row:
@@ -75,6 +76,14 @@ ROWS: Final = (
         integer(1),
         "interval between the heartbeats of a member of a share group; default: 500 ms to 5 s, by the client library "
         "and the number of members on the node",
+    ),
+    Row(
+        "group.share.retry.backoff.ms",
+        "retry_backoff_ms",
+        integer(0),
+        "default of the group config `share.retry.backoff.ms`; if it is set, even to 0, raftkafka's workers add no wait "
+        "unless their program asks for one",
+        ours=True,
     ),
     _row("group.share.max.size", integer(1, MEMBERS_MAX), "maximum number of members in a share group"),
     _row(

@@ -5,14 +5,16 @@ from __future__ import annotations
 import pytest
 
 from raftkafka.client.share import retries
-from raftkafka.client.share.rules import GroupRules
+from raftkafka.client.share.rules import BACKOFF, GroupRules, rules_of
+from raftkafka.client.share.settings import REDELIVERY_DELAY_MS
+from raftkafka.model.api.configs import ConfigSource, DescribedConfig
 from raftkafka.model.api.share_fetch import AcknowledgeType, Caution
 from tests.unit.client.share.model import LOCK_S, Node
 from tests.unit.client.share.world import World, place_of
 
 
-def worker(rules=None, nodes=1, jobs=1):
-    world = World(nodes, redelivery_delay_ms=3_000)
+def worker(rules=None, nodes=1, jobs=1, delay_ms=3_000):
+    world = World(nodes, redelivery_delay_ms=delay_ms)
     world.jobs.retries.learn(rules or GroupRules())
     world.produce(0, jobs)
     world.flow()
@@ -46,6 +48,20 @@ def test_the_wait_doubles_up_to_a_limit_and_no_lock_is_lost():
 def test_the_last_attempt_and_a_group_with_a_back_off_have_no_wait():
     assert waits(worker(GroupRules(limit=2)), 2) == [3, 0]
     assert waits(worker(GroupRules(limit=5, has_backoff=True)), 2) == [0, 0]
+
+
+@pytest.mark.parametrize(
+    ("source", "default_s", "passed_s"),
+    [
+        (ConfigSource.DEFAULT_CONFIG, 3, 3),
+        (ConfigSource.STATIC_BROKER_CONFIG, 0, 3),
+        (ConfigSource.DYNAMIC_GROUP_CONFIG, 0, 0),
+    ],
+)
+def test_the_back_off_of_the_brokers_replaces_only_the_default_wait(source, default_s, passed_s):
+    rules = rules_of([DescribedConfig(name=BACKOFF, value="0", source=source)])
+    assert waits(worker(rules, delay_ms=REDELIVERY_DELAY_MS), 1) == [default_s]
+    assert waits(worker(rules, delay_ms=3_000), 1) == [passed_s]
 
 
 def test_a_wait_ends_when_the_worker_learns_of_the_back_off():

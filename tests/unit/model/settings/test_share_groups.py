@@ -1,4 +1,4 @@
-"""The broker settings of share groups. Earlier releases ignored them, so no value stops a node."""
+"""The broker settings of share groups. Earlier releases ignored Kafka's, so no value of these stops a node."""
 
 from __future__ import annotations
 
@@ -34,10 +34,16 @@ def test_values_reach_their_fields() -> None:
 
 @pytest.mark.parametrize("text", ["", "0", "some thing", "9" * 30])
 def test_an_invalid_value_is_ignored_with_a_warning(text: str) -> None:
-    names = [row.name for row in ROWS if row.field != "dead_letter_prefix"]
+    names = [row.name for row in ROWS if row.field != "dead_letter_prefix" and not row.ours]
     settings, said = read(*[f"{name}={text}" for name in names])
     assert settings == ShareGroupSettings()
     assert [line.split("'")[1] for line in said.splitlines()] == names
+
+
+def test_an_invalid_back_off_is_an_error_because_workers_would_take_it_for_none() -> None:
+    assert read("group.share.retry.backoff.ms=0") == (ShareGroupSettings(), "")
+    findings = Reading("group.share.retry.backoff.ms=3s", source="f", overrides={}).findings
+    assert [each.level for each in findings] == [Level.ERROR]
 
 
 def test_contradictions_are_reported() -> None:
