@@ -8,6 +8,8 @@ import sys
 import textwrap
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import partial
 
 import pytest
 
@@ -97,20 +99,99 @@ def test_a_failure_is_raised_once_unless_its_future_was_asked(running, topic):
         assert (lost.value.code, lost.value.count) == (ErrorCode.MESSAGE_TOO_LARGE, 2)
 
 
-def test_a_full_buffer_blocks_and_an_exception_raises_what_is_lost(running, topic, monkeypatch):
+def test_a_full_buffer_blocks_and_an_exception_gets_a_note_of_what_is_lost(running, topic, monkeypatch):
     monkeypatch.setattr(losses, "ENDING_TIMEOUT_S", 0.01)
 
     def send() -> None:
         with BlockingProducer(running.bootstrap, buffer_memory=100, max_block_ms=60_000) as producer:
+            producer.send_and_wait(topic, b"starts the thread")
             future = producer.send(topic, bytes(50), partition=7)
             with pytest.raises(TimeoutError):
                 future.result(0)
             producer._thread._producer._max_block_s = 0.01
             producer.send(topic, bytes(50))
 
-    with pytest.raises(RecordsLostError, match="1 record") as raised:
+    with pytest.raises(BufferFullError, match="max_block_ms") as raised:
         send()
-    assert isinstance(raised.value.__context__, BufferFullError)
+    [note] = raised.value.__notes__
+    assert "1 record was not acknowledged" in note
+
+
+@pytest.mark.core
+def test_each_thread_learns_of_its_own_records_in_a_refused_batch(running, topic):
+    def request(_) -> int:
+        producer.send(topic, bytes(20_000), partition=0)
+        together.wait(60)
+        with pytest.raises(RecordsLostError) as lost:
+            producer.flush()
+        together.wait(60)
+        return lost.value.count
+
+    together = threading.Barrier(3)
+    with BlockingProducer(running.bootstrap, linger_ms=60_000) as producer, ThreadPoolExecutor(3) as threads:
+        assert list(threads.map(request, range(3))) == [1, 1, 1]
+
+
+def test_the_losses_of_a_pool_reach_the_main_thread_and_their_own(running, topic):
+    producer = BlockingProducer(running.bootstrap)
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(producer.send, topic, bytes(20_000)).result()
+        with pytest.raises(RecordsLostError, match="1 record"):
+            producer.flush()
+        pool.submit(producer.send, topic, bytes(20_000)).result()
+        producer.send(topic, b"x", partition=0).exception()
+        producer.flush()
+        with pytest.raises(RecordsLostError, match="1 record"):
+            producer.stop()
+        with pytest.raises(RecordsLostError, match="2 records"):
+            pool.submit(producer.flush).result()
+
+
+def test_the_end_only_logs_a_failure_that_was_seen(running, topic, caplog):
+    with BlockingProducer(running.bootstrap, max_block_ms=500) as producer:
+        futures = [producer.send(topic, bytes(20_000), partition=each) for each in range(3)]
+        assert futures[0].exception()
+    assert "2 records were not acknowledged" in caplog.text
+
+
+def test_stop_raises_in_an_except_block_that_has_created_the_producer(running, topic):
+    try:
+        raise KeyError
+    except KeyError:
+        producer = BlockingProducer(running.bootstrap)
+        producer.send(topic, bytes(20_000))
+        with pytest.raises(RecordsLostError):
+            producer.stop()
+
+
+def test_a_record_that_fails_after_a_timeout_is_reported(running, topic):
+    def choose(key, count) -> int:
+        may_go_on.wait(60)
+        return 0
+
+    may_go_on = threading.Event()
+    with BlockingProducer(running.bootstrap, partitioner=choose, buffer_memory=30_000) as producer:
+        producer.flush(timeout_ms=0)
+        for wait in (partial(producer.send_and_wait, topic, bytes(20_000), key=b""), producer.flush):
+            with pytest.raises(ApiError, match=r"REQUEST_TIMED_OUT.*the outcome is unknown"):
+                wait(timeout_ms=10)
+            with pytest.raises(ValueError, match="timeout_ms"):
+                wait(timeout_ms=-1)
+        with pytest.raises(BufferFullError, match="timeout_ms"):
+            producer.send_and_wait(topic, bytes(20_000), timeout_ms=10)
+        may_go_on.set()
+        with pytest.raises(RecordsLostError, match=r"MESSAGE_TOO_LARGE.*1 record"):
+            producer.flush(timeout_ms=60_000)
+        assert producer.send_and_wait(topic, b"x", timeout_ms=60_000).offset == 0
+        producer.flush(timeout_ms=1_000)
+
+
+def test_a_flush_without_time_to_wait_ends_the_lingering(running, topic):
+    with BlockingProducer(running.bootstrap, linger_ms=600_000) as producer:
+        future = producer.send(topic, b"x")
+        with suppress(ApiError):
+            producer.flush(timeout_ms=0)
+        assert future.result(60).offset == 0
 
 
 def test_a_callback_cannot_wait_for_its_own_thread(running, topic):
@@ -148,6 +229,23 @@ def test_a_loss_at_the_exit_is_printed(running, topic):
     assert "RecordsLostError: MESSAGE_TOO_LARGE" in run(running, topic, "producer.send(TOPIC, bytes(20_000))").stderr
 
 
+def test_the_exit_reports_the_losses_of_all_threads_and_producers(running, topic):
+    program = """
+        other = BlockingProducer(producer._new_producer.args[0])
+        for each, count in ((producer, 2), (other, 3)):
+            for _ in range(count):
+                threading.Thread(target=each.send, args=(TOPIC, bytes(20_000))).start()
+    """
+    printed = run(running, topic, program).stderr
+    assert "2 records were not acknowledged" in printed
+    assert "3 records were not acknowledged" in printed
+
+
+def test_the_loss_of_a_dropped_producer_is_reported(running, topic):
+    program = "producer.send(TOPIC, bytes(20_000))\ndel producer"
+    assert "1 record was not acknowledged" in run(running, topic, program).stderr
+
+
 def test_records_of_late_threads_and_exit_handlers_are_sent(running, topic):
     program = f"""
         import atexit, threading, time
@@ -176,6 +274,69 @@ def test_a_forked_child_sends_only_its_own_records(running, topic):
     done = run(running, topic, program)
     assert (done.returncode, done.stderr) == (0, "")
     assert values(running, topic) == [b"buffered", b"child-1", b"child-2", b"connects", b"parent"]
+
+
+@pytest.mark.parametrize(
+    "call", ["pass", "producer.send(TOPIC, b'child')", "producer.flush()", "producer.stop()", "del producer"]
+)
+def test_a_fork_without_pythons_hooks_and_with_held_locks(running, topic, call):
+    """uWSGI forks in this way."""
+    program = f"""
+        import ctypes, signal, time
+        producer.send(TOPIC, b"connects")
+        producer.flush()
+        producer.send(TOPIC, b"buffered")
+        def hold(first, second):
+            with first, second:
+                is_held.set()
+                has_forked.wait()
+        is_held, has_forked = threading.Event(), threading.Event()
+        threading.Thread(target=hold, args=(producer._lock, producer._thread._sending), daemon=True).start()
+        is_held.wait()
+        sys.setswitchinterval(1_000)  # a thread that asks for the GIL during the fork would stall the child
+        time.sleep(0.1)
+        if not ctypes.PyDLL(None).fork():
+            sys.setswitchinterval(0.005)
+            signal.alarm(60)
+            {call}
+            sys.exit()
+        sys.setswitchinterval(0.005)
+        has_forked.set()
+        assert os.wait()[1] == 0
+    """
+    done = run(running, topic, program)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert values(running, topic) == [b"buffered", *[b"child"] * ("send" in call), b"connects"]
+
+
+@pytest.mark.parametrize(("worker", "mule"), [(0, 0), (1, 0), (0, 1)])
+def test_the_master_of_uwsgi_keeps_no_thread_that_could_hold_the_gil_at_a_fork(running, topic, worker, mule):
+    program = f"""
+        import types
+        sys.modules["uwsgi"] = types.SimpleNamespace(worker_id=lambda: {worker}, mule_id=lambda: {mule})
+        futures = [producer.send(TOPIC, b"x", partition=0), producer.send(TOPIC, bytes(20_000), partition=1)]
+        print(futures[0].done(), any("raftkafka" in each.name for each in threading.enumerate()))
+    """
+    done = run(running, topic, program)
+    assert done.stdout == ("False True\n" if worker or mule else "True False\n")
+    assert "RecordsLostError: MESSAGE_TOO_LARGE" in done.stderr
+    assert values(running, topic) == [b"x"]
+
+
+def test_a_process_of_a_fork_server_flushes_although_it_has_sent_during_its_import(running, topic, tmp_path):
+    program = f"""
+        import multiprocessing
+        from raftkafka.client import BlockingProducer
+        producer = BlockingProducer({running.bootstrap!r}, linger_ms=60_000)
+        producer.send({topic!r}, b"import")
+        def send():
+            producer.send({topic!r}, b"work")
+        if __name__ == "__main__":
+            multiprocessing.get_context("forkserver").Process(target=send).start()
+    """
+    (tmp_path / "program.py").write_text(textwrap.dedent(program))
+    subprocess.run([sys.executable, tmp_path / "program.py"], timeout=100, check=True)
+    assert b"work" in values(running, topic)
 
 
 def test_a_fork_waits_until_the_thread_holds_no_lock(running, topic):

@@ -6,23 +6,27 @@ its parent.
 
 from __future__ import annotations
 
-import atexit
 import codecs
-import os
 import sys
 import threading
+import time
 from collections.abc import Sequence
 from concurrent.futures import Future
 from functools import partial
 from types import TracebackType
-from typing import Any, Self
-from weakref import WeakSet, finalize
+from typing import Any, Final, Self
+from weakref import finalize
 
 from raftkafka.client.losses import WATCHING
+from raftkafka.client.producer.forks import PROCESS, is_uwsgi_master, report_at_end
+from raftkafka.client.producer.log_relay import HANDLED_LINE, Line, Subject
 from raftkafka.client.producer.producer import Producer
-from raftkafka.client.producer.producer_thread import ProducerThread
-from raftkafka.client.types import Headers, NotRunningError, RecordMetadata, RecordsLostError
-from raftkafka.model.errors import ConfigurationError
+from raftkafka.client.producer.producer_thread import Given, ProducerThread
+from raftkafka.client.producer.thread_losses import ThreadLosses
+from raftkafka.client.types import UNKNOWN_OFFSET, Headers, NotRunningError, RecordMetadata
+from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
+
+_RECORD: Final = Subject.RECORD
 
 
 class BlockingProducer:
@@ -30,6 +34,11 @@ class BlockingProducer:
 
     It connects at the first `send` of each process, and flushes when the process exits. To learn of failures before
     that, call `result()` of the futures, or use `with`.
+
+    A logging handler may call it. The producer's lines about its own connections are then not sent, since each could
+    cause another one.
+
+    In the master process of uWSGI, each `send` waits for its record, for up to 10 s, and then disconnects.
     """
 
     def __init__(self, bootstrap_servers: str | Sequence[str] = "localhost:9092", **settings: Any) -> None:
@@ -41,8 +50,13 @@ class BlockingProducer:
         codecs.lookup("idna")  # a fork must not find the thread of a name lookup in the middle of this import
         self._lock = threading.RLock()
         self._thread: ProducerThread | None = None
+        self._losses: ThreadLosses | None = None
+        """They outlive the producer's thread: after another thread's `stop`, a flush must still raise."""
         self._is_stopped = False
-        _PROCESS.producers.add(self)
+        self._earlier_exception = sys.exception()
+        """What the program was handling before it had this producer. It has nothing to do with the producer's end."""
+        PROCESS.notice_fork()
+        PROCESS.producers.add(self)
 
     def send(
         self,
@@ -62,11 +76,7 @@ class BlockingProducer:
             NotRunningError: after `stop`.
             TypeError: the topic, key, value or a header has the wrong type.
         """
-        thread = self._thread or self._start()
-        future = thread.send(topic, partition, (key, value, timestamp_ms, headers), WATCHING.get())
-        if _PROCESS.is_exiting:
-            thread.flush(is_orderly=False)  # no other flush follows
-        return future
+        return self._send(topic, partition, (key, value, timestamp_ms, headers), None)
 
     def send_and_wait(
         self,
@@ -77,24 +87,55 @@ class BlockingProducer:
         partition: int | None = None,
         timestamp_ms: int | None = None,
         headers: Headers = (),
+        timeout_ms: int | None = None,
     ) -> RecordMetadata:
-        """`send`, and wait for the acknowledgement. Raises ApiError if the record fails."""
-        return self.send(
-            topic, value, key=key, partition=partition, timestamp_ms=timestamp_ms, headers=headers
-        ).result()
+        """`send`, and wait for the acknowledgement. `timeout_ms` limits the whole call, also its wait for the buffer.
 
-    def flush(self) -> None:
+        Raises:
+            ApiError: the record has failed, or REQUEST_TIMED_OUT after `timeout_ms`. In that case the outcome is
+                unknown: the producer keeps sending the record, and reports it like an unused future if it fails.
+        """
+        timeout_s, began = _seconds(timeout_ms), time.monotonic()
+        PROCESS.notice_fork()
+        if self._thread is not None:
+            self._thread.check_caller()
+        future = self._send(topic, partition, (key, value, timestamp_ms, headers), timeout_s)
+        if timeout_s is not None:
+            try:
+                future.exception(began + timeout_s - time.monotonic())
+            except TimeoutError:
+                raise _timed_out(f"the record for topic {topic!r} is", timeout_ms) from None
+        return future.result()
+
+    def flush(self, *, timeout_ms: int | None = None) -> None:
         """Wait until each record so far is acknowledged or has failed.
 
         Raises:
-            RecordsLostError: records have failed, and no future has passed that on. Each is reported once.
+            RecordsLostError: records of the calling thread, or of threads that have ended, have failed, and no future
+                has passed that on. A main thread that has never sent also gets the losses of all other threads.
+            ApiError: REQUEST_TIMED_OUT after `timeout_ms`. The outcome is unknown: the producer keeps sending the
+                records, and the next flush reports all losses.
         """
+        timeout_s = _seconds(timeout_ms)
+        PROCESS.notice_fork()
+        if HANDLED_LINE.get() is not None:
+            return  # a loss that is raised here would not reach the program
         if (thread := self._thread) is not None:
-            thread.flush(is_orderly=True)
+            if timeout_s is None:
+                thread.flush(is_orderly=True)
+            elif not thread.flush_within(timeout_s):
+                raise _timed_out("some records are", timeout_ms)
+        self._raise_losses()
 
     def stop(self) -> None:
-        """Flush, and close the connections of this process. Raises like `flush`."""
-        self._stop(sys.exception(), is_orderly=True)
+        """Flush, and close the connections of this process.
+
+        Raises:
+            RecordsLostError: records of any thread have failed, and the program has not seen that failure. While an
+                exception is being handled, the error is logged and added to it as a note instead.
+        """
+        handled = sys.exception()
+        self._stop(None if handled is self._earlier_exception else handled, is_orderly=True)
 
     def __enter__(self) -> Self:
         self._is_stopped = False
@@ -103,86 +144,96 @@ class BlockingProducer:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """After an exception, the flush ends once it has made no progress for 10 s. Raises like `flush`."""
+        """After an exception, the flush ends once it has made no progress for 10 s. Raises like `stop`."""
         self._stop(error, is_orderly=error is None)
+
+    def _send(
+        self,
+        topic: str,
+        partition: int | None,
+        given: Given,
+        timeout_s: float | None,
+    ) -> Future[RecordMetadata]:
+        PROCESS.notice_fork()
+        subject = _RECORD
+        if (line := HANDLED_LINE.get()) is not None:
+            if not self._sends(line):
+                return _not_sent(topic)
+            subject = Subject.ECHO
+        if self._thread is None and is_uwsgi_master():
+            return self._send_and_disconnect(topic, partition, given)
+        thread = self._thread or self._start()
+        future = thread.send(topic, partition, given, WATCHING.get(), subject=subject, timeout_s=timeout_s)
+        if PROCESS.is_exiting and line is None:
+            thread.flush(is_orderly=False)  # no other flush follows
+            self._raise_losses()
+        return future
+
+    def _send_and_disconnect(self, topic: str, partition: int | None, given: Given) -> Future[RecordMetadata]:
+        """Leave no thread behind."""
+        with self._lock:
+            thread = self._new_thread()
+            try:
+                return thread.send(topic, partition, given, WATCHING.get(), subject=_RECORD, timeout_s=None)
+            finally:
+                thread.stop(is_orderly=False)
+
+    def _sends(self, line: Line) -> bool:
+        """Whether to accept a record from a handler that works on a line of a producer."""
+        if self._is_stopped or PROCESS.is_exiting or is_uwsgi_master() or line.subject is Subject.ECHO:
+            return False
+        return line.subject is Subject.RECORD or line.source is not self._losses
+
+    def _raise_losses(self) -> None:
+        if self._losses is not None and (error := self._losses.take_for_flush().report()) is not None:
+            raise error
 
     def _start(self) -> ProducerThread:
         with self._lock:
-            if self._is_stopped:
-                raise NotRunningError("the producer was stopped")
             if self._thread is None:
-                self._thread = thread = ProducerThread(self._new_producer(), on_end=_PROCESS.threads.discard)
-                _PROCESS.add(thread)
+                self._thread = thread = self._new_thread()
+                PROCESS.add(thread)
                 finalize(self, thread.stop_soon).atexit = False
             return self._thread
 
+    def _new_thread(self) -> ProducerThread:
+        if self._is_stopped:
+            raise NotRunningError("the producer was stopped")
+        self._losses = self._losses or ThreadLosses()
+        return ProducerThread(self._new_producer, self._losses, on_end=PROCESS.threads.discard)
+
     def _stop(self, ending: BaseException | None, *, is_orderly: bool) -> None:
+        PROCESS.notice_fork()
         with self._lock:
             if (thread := self._thread) is not None:
                 thread.check_caller()
-            self._is_stopped = True
+            self._is_stopped, self._earlier_exception = True, None
         if thread is not None:
             try:
-                thread.stop(ending, is_orderly=is_orderly)
+                thread.stop(is_orderly=is_orderly)
             finally:
                 self._thread = None
+        if self._losses is not None:
+            report_at_end(self._losses, ending)
 
     def _forget_parent(self) -> None:
-        self._lock, self._thread = threading.RLock(), None
+        self._lock, self._thread, self._losses = threading.RLock(), None, None
 
 
-class _Process:
-    """The producers of this process, for its forks and its exit."""
-
-    def __init__(self) -> None:
-        self.producers: WeakSet[BlockingProducer] = WeakSet()
-        self.threads: set[ProducerThread] = set()
-        self.is_exiting = False
-        self._forks: dict[int, threading.Event] = {}
-        self._inherited: list[ProducerThread] = []
-        """They are kept, because their destructors would complain of the parent's tasks and connections."""
-
-    def add(self, thread: ProducerThread) -> None:
-        self.threads.add(thread)
-        if "multiprocessing.util" in sys.modules:
-            from multiprocessing import parent_process, util
-
-            if parent_process() is not None:  # it ends without `atexit`
-                util.Finalize(thread, self.exit, exitpriority=0)
-
-    def exit(self) -> None:
-        """Flush all producers. Python prints the first loss."""
-        self.is_exiting = True
-        errors = []
-        for thread in list(self.threads):
-            try:
-                thread.flush(is_orderly=not hasattr(sys, "last_value"))  # it is set after an uncaught exception
-            except RecordsLostError as error:
-                errors.append(error)
-        if errors:
-            raise errors[0]
-
-    def before_fork(self) -> None:
-        if threads := list(self.threads):
-            self._forks[threading.get_ident()] = is_done = threading.Event()
-            for thread in threads:
-                thread.pause(until=is_done)
-
-    def after_fork(self) -> None:
-        if (is_done := self._forks.pop(threading.get_ident(), None)) is not None:
-            is_done.set()
-
-    def forked(self) -> None:
-        self._forks.clear()
-        for thread in self.threads:
-            thread.disown()
-        self._inherited += self.threads
-        self.threads.clear()
-        self.is_exiting = False
-        for producer in list(self.producers):
-            producer._forget_parent()
+def _seconds(timeout_ms: int | None) -> float | None:
+    if timeout_ms is None:
+        return None
+    if not timeout_ms >= 0:
+        raise ValueError(f"timeout_ms must be at least 0, or None for no limit, not {timeout_ms}")
+    return min(timeout_ms / 1000, threading.TIMEOUT_MAX / 2)
 
 
-_PROCESS = _Process()
-atexit.register(_PROCESS.exit)
-os.register_at_fork(before=_PROCESS.before_fork, after_in_parent=_PROCESS.after_fork, after_in_child=_PROCESS.forked)
+def _timed_out(subject: str, timeout_ms: int | None) -> ApiError:
+    text = f"{subject} not acknowledged after timeout_ms, {timeout_ms}; the outcome is unknown, and sending continues"
+    return ApiError(ErrorCode.REQUEST_TIMED_OUT, text)
+
+
+def _not_sent(topic: str) -> Future[RecordMetadata]:
+    future: Future[RecordMetadata] = Future()
+    future.set_result(RecordMetadata(topic, -1, UNKNOWN_OFFSET, -1))
+    return future

@@ -7,7 +7,9 @@ of each accepted record is resolved before the thread ends.
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import logging
+import os
 import selectors
 import threading
 import time
@@ -20,12 +22,15 @@ from contextvars import Context
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from raftkafka.client.losses import Loss, Losses, Outputs
+from raftkafka.client.losses import Outputs
+from raftkafka.client.producer.log_relay import LogRelay, Subject
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.producer.receipt import Receipt
+from raftkafka.client.producer.thread_losses import SendingThread, ThreadLosses, kind_of
 from raftkafka.client.types import BufferFullError, Headers, NotRunningError, RecordMetadata, WrongThreadError
 from raftkafka.client.validation import checked_record
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.limited_log import LimitedLog
 from raftkafka.record.build import estimated_size
 from raftkafka.record.layout import RecordFields
 
@@ -34,6 +39,9 @@ _log = logging.getLogger("raftkafka.client")
 
 ROOM_POLL_S: Final = 0.002
 PAUSE_WITHIN_S: Final = 2.0
+
+Given = tuple[bytes | None, bytes | None, int | None, Headers]
+"""The key, value, timestamp and headers of a record, not yet checked."""
 
 if TYPE_CHECKING:
     _Base = selectors.PollSelector
@@ -64,30 +72,43 @@ class _Record(NamedTuple):
     size_bytes: int
     receipt: Receipt
     outputs: tuple[Outputs, ...]
+    sender: SendingThread
+    sent_at: int
+    subject: Subject
+    """The subject of the lines that are logged while the record is resolved."""
 
 
 class ProducerThread:
     """It runs from its creation until `stop` or `stop_soon`, and then calls `on_end`."""
 
-    def __init__(self, producer: Producer, *, on_end: Callable[[ProducerThread], None]) -> None:
-        self._producer = producer
+    def __init__(
+        self, new_producer: Callable[[], Producer], losses: ThreadLosses, *, on_end: Callable[[ProducerThread], None]
+    ) -> None:
+        self.losses = losses
+        self.log_relay = relay = LogRelay(source=losses)
+        with relay.dropping():  # a handler would come back for a thread that does not exist yet
+            self._producer = producer = new_producer()
+            self._loop = asyncio.SelectorEventLoop(_Selector())
+        with suppress(RuntimeError):  # Python is exiting
+            self._loop.set_default_executor(concurrent.futures.ThreadPoolExecutor(initializer=relay.claim_thread))
         self._on_end = on_end
         self._memory_max_bytes = producer._buffer_memory
         producer._buffer_memory *= 1_000  # the limit applies here, where a caller can wait
         self._sending = threading.RLock()
         """It orders the callers. The producer's thread must not wait for it: a signal handler may flush while it is held."""
-        self._accepted_bytes = self._settled_bytes = 0
+        self._accepted_bytes = self._settled_bytes = self._resolved_bytes = 0
+        """A record is settled before its future is resolved, so that a callback finds room in the buffer."""
         self._records: deque[_Record] = deque()
         self._waiters: set[Future[None]] = set()
         self._is_accepting = True
         self._has_ended = False
-        self._losses = Losses()
-        self._last_loss: tuple[Loss, tuple[Outputs, ...]] | None = None
-        self._is_inherited = False
+        self._last_flush: tuple[int, Future[None]] | None = None
+        self._warnings = LimitedLog(_log)
+        self._pid = os.getpid()
         self._stopping = asyncio.Event()
-        self._loop = asyncio.SelectorEventLoop(_Selector())
         self._main = self._loop.create_task(self._serve(), context=Context())
         self._thread = threading.Thread(target=self._run, name="raftkafka-producer", daemon=True)
+        relay.start()
         self._thread.start()
 
     # In the callers' threads
@@ -96,17 +117,22 @@ class ProducerThread:
         self,
         topic: str,
         partition: int | None,
-        given: tuple[bytes | None, bytes | None, int | None, Headers],
+        given: Given,
         outputs: tuple[Outputs, ...],
+        *,
+        subject: Subject,
+        timeout_s: float | None,
     ) -> Future[RecordMetadata]:
+        """`timeout_s` shortens the wait for room in the buffer."""
         key, value, timestamp_ms, headers = given
         producer = self._producer
         fields = checked_record(key, value, producer._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
         size_bytes = estimated_size(fields[0], fields[1], fields[3])
         producer._check_record(topic, partition, size_bytes)
-        record = _Record(topic, partition, fields, size_bytes, Receipt(), outputs)
+        losses = self.losses
+        record = _Record(topic, partition, fields, size_bytes, Receipt(), outputs, losses.sender(), losses.now, subject)
         if not self._accept(record):
-            self._wait_to_accept(record)
+            self._wait_to_accept(record, timeout_s)
         for each in outputs:
             each.add(self)
         return record.receipt
@@ -126,36 +152,47 @@ class ProducerThread:
                     self._loop.call_soon_threadsafe(self._pass_on, context=Context())
         return True
 
-    def _wait_to_accept(self, record: _Record) -> None:
-        timeout_s = 0 if threading.current_thread() is self._thread else self._producer._max_block_s
+    def _wait_to_accept(self, record: _Record, timeout_s: float | None) -> None:
+        setting, limit_s = "timeout_ms", self._producer._max_block_s
+        if timeout_s is None or timeout_s > limit_s:
+            setting, timeout_s = "max_block_ms", 0 if threading.current_thread() is self._thread else limit_s
         deadline = time.monotonic() + timeout_s
         while time.monotonic() < deadline:
             time.sleep(ROOM_POLL_S)
             if self._accept(record):
                 return
         raise BufferFullError(
-            f"no room for {record.size_bytes} bytes within {timeout_s * 1000:.0f} ms (max_block_ms): "
+            f"no room for {record.size_bytes} bytes within {timeout_s * 1000:.0f} ms ({setting}): "
             f"{self._accepted_bytes - self._settled_bytes} of {self._memory_max_bytes} bytes wait to be acknowledged"
         )
 
     def flush(self, *, is_orderly: bool) -> None:
-        """Raises RecordsLostError."""
         self.check_caller()
         self._submit(partial(self._flush, is_orderly=is_orderly)).result()
-        self._losses.raise_at_end(None)
 
-    def stop(self, ending: BaseException | None, *, is_orderly: bool) -> None:
-        """Raises as `Losses.raise_at_end`."""
+    def flush_within(self, timeout_s: float) -> bool:
+        """Return whether the records so far are resolved. The others are still sent."""
+        self.check_caller()
+        with self._sending:  # another thread may have counted a record that it has not yet passed on
+            accepted_bytes = self._accepted_bytes
+        if accepted_bytes == self._resolved_bytes:
+            return True
+        # A flush goes on after its timeout. Callers that ask again share it, so that flushes do not pile up.
+        last = self._last_flush
+        if last is None or last[0] != accepted_bytes:
+            last = self._last_flush = accepted_bytes, self._submit(partial(self._flush, is_orderly=True))
+        return bool(concurrent.futures.wait([last[1]], timeout_s).done)
+
+    def stop(self, *, is_orderly: bool) -> None:
         with self._sending:
             self._is_accepting = False
         self._submit(partial(self._stop, is_orderly=is_orderly))
         self._thread.join()
-        self._losses.raise_at_end(ending)
 
     def stop_soon(self) -> None:
-        """Flush and stop in the background. The garbage collector may call this in any thread."""
-        if not self._is_inherited:
-            self._submit(partial(self._stop, is_orderly=True))
+        """Flush and stop in the background. The garbage collector may call this in any thread, also of a forked child."""
+        if self._pid == os.getpid():
+            self._submit(self._stop_and_log)
 
     def pause(self, until: threading.Event) -> None:
         """Hold the thread between two callbacks. A forked child would inherit its locks, such as that of an import."""
@@ -169,10 +206,6 @@ class ProducerThread:
             with suppress(RuntimeError):  # the loop is closed
                 self._loop.call_soon_threadsafe(wait)
                 is_paused.wait(PAUSE_WITHIN_S)
-
-    def disown(self) -> None:
-        """Called in a forked child, which has this object but not its thread."""
-        self._is_inherited = True
 
     def check_caller(self) -> None:
         if threading.current_thread() is self._thread:
@@ -211,6 +244,8 @@ class ProducerThread:
     # In the producer's thread
 
     def _run(self) -> None:
+        self.log_relay.claim_thread()
+        self.losses.share_this_thread()
         loop = self._loop
         try:
             loop.run_until_complete(self._main)
@@ -221,6 +256,8 @@ class ProducerThread:
             self._has_ended = True
             for done in list(self._waiters):
                 self._resolve(done)
+            self.log_relay.close()
+            self.log_relay.drain()
             self._on_end(self)
 
     async def _serve(self) -> None:
@@ -250,24 +287,28 @@ class ProducerThread:
 
     def _settle(self, record: _Record, outcome: RecordMetadata | Exception) -> None:
         self._settled_bytes += record.size_bytes
-        if not isinstance(outcome, Exception):
+        self.log_relay.subject = record.subject
+        if isinstance(outcome, Exception):
+            self._fail(record, outcome)
+        else:
             record.receipt.set_result(outcome)
-            return
-        # The records of a batch share their error.
-        last = self._last_loss
-        if last is None or last[0].error is not outcome or last[1] is not record.outputs:
-            last = self._last_loss = Loss(outcome, 0), record.outputs
-            for losses in (self._losses, *[each.losses for each in record.outputs]):
-                losses.add(last[0])
-        if record.receipt.fail(last[0]) and last[0].count == 1:
-            _log.warning("records for topic %r were not acknowledged: %s", record.topic, outcome)
+        self.log_relay.subject = Subject.ITSELF
+        self._resolved_bytes += record.size_bytes
+
+    def _fail(self, record: _Record, error: Exception) -> None:
+        loss = self.losses.loss_for(error, record.sender, record.outputs, sent_at=record.sent_at)
+        if record.receipt.fail(loss) and loss.count == 1:
+            # The limit also ends a cycle through a QueueHandler, behind which a line is not recognized as ours.
+            text = f"records for topic {record.topic!r} were not acknowledged: {error}"
+            key = record.topic, kind_of(error)
+            self._warnings.write(logging.WARNING, text, now=self._loop.time(), key=key)
 
     async def _flush(self, *, is_orderly: bool) -> None:
         self._pass_on()
         await self._producer._flush_to_end(is_orderly=is_orderly)
         if not is_orderly:
             error = ApiError(
-                ErrorCode.REQUEST_TIMED_OUT, "the program has ended before the answer; the outcome is unknown"
+                ErrorCode.REQUEST_TIMED_OUT, "the producer has ended before the answer; the outcome is unknown"
             )
             self._producer._drop_records(error)
         await sleep(0)  # the callbacks of the last records
@@ -275,3 +316,8 @@ class ProducerThread:
     async def _stop(self, *, is_orderly: bool) -> None:
         await self._flush(is_orderly=is_orderly)
         self._stopping.set()
+
+    async def _stop_and_log(self) -> None:
+        await self._stop(is_orderly=True)
+        if (error := self.losses.take_for_end().report()) is not None:
+            _log.error("a producer was not stopped, and %s", error.message)

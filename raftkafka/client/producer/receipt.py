@@ -31,8 +31,12 @@ class Receipt(Future[RecordMetadata]):
         self._watch()
         try:
             return super().exception(timeout)
-        except BaseException:  # a timeout or a signal: the program has not got the outcome
+        except BaseException as error:  # a timeout or a signal: the program has not got the outcome
             self._is_watched = was_watched
+            if self._loss is not None and isinstance(error, TimeoutError):
+                # The record is failing at this moment, and `fail` may yet count it as handled.
+                self._watch()
+                return super().exception()
             if self._loss is not None and not was_watched:
                 self._loss.handled.discard(self._number)
             raise

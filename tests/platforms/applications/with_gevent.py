@@ -52,6 +52,30 @@ def test_blocking_producers_share_the_thread_with_other_event_loops(pytester):
     run(pytester).assert_outcomes(passed=1)
 
 
+def test_a_blocking_producer_raises_a_loss_in_the_greenlet_that_has_sent_it(pytester):
+    pytester.makeconftest("from raftkafka.client import BlockingProducer\n" + PATCH)
+    pytester.makepyfile("""
+        import gevent
+        from raftkafka.client import BlockingProducer, RecordsLostError
+        def test_requests(rk_cluster):
+            def request(topic):
+                producer.send(topic, bytes(500))
+                gevent.sleep(0.5 if topic == "tiny" else 0)
+                try:
+                    producer.flush()
+                except RecordsLostError as error:
+                    return error.count
+            cluster = rk_cluster()
+            cluster.create_topic("tiny", configs={"max.message.bytes": "200"})
+            with BlockingProducer(cluster.bootstrap) as producer:
+                requests = [gevent.spawn(request, each) for each in ("tiny", "orders", "tiny")]
+                assert [each.get() for each in requests] == [1, None, 1]
+                gevent.spawn(producer.send, "tiny", bytes(500)).join()
+                assert gevent.spawn(request, "orders").get() == 1
+    """)
+    run(pytester, "-W", "ignore").assert_outcomes(passed=1)
+
+
 def test_patches_while_a_cluster_runs_are_refused(pytester):
     pytester.makepyfile(f"""
         def test_before(rk_bootstrap): pass
