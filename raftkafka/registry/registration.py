@@ -51,9 +51,24 @@ async def lookup(state: State, call: Call) -> Json:
     # A sink fails if it does not find the schema of a record, however old that is.
     found = await search.result(is_exhaustive=True)
     if not isinstance(found, Version):
-        raise RegistryError(Code.SCHEMA_NOT_FOUND, "Schema not found")
+        raise RegistryError(Code.SCHEMA_NOT_FOUND, await _not_found(search))
     call.is_lasting = _is_explicit(request)
     return await formatted(state, call, found)
+
+
+async def _not_found(search: Search) -> str:
+    """A lookup does not tell which message its sender will write, so no version with other indexes may answer it."""
+    similar = await search.counted_differently()
+    if similar is None:
+        return "Schema not found"
+    version, message = similar
+    return (
+        f"Schema not found: version {version.number} of subject '{version.subject}' has the same messages, but gives "
+        f"{message} another index, so readers would misread records of that message. A map or group precedes it, and "
+        "counts in a descriptor but not in a .proto text. Register this form too, by running the producer once with "
+        "auto.register.schemas=true. Or declare maps and groups after nested messages, generate the code again, and "
+        "register that file. A producer that sends only top-level messages can set use.latest.version=true instead."
+    )
 
 
 async def check(state: State, call: Call) -> Json:

@@ -14,6 +14,7 @@ from raftkafka.registry.spellings import Reading
 from raftkafka.registry.state import State
 from raftkafka.registry.values import LATEST, Reference, Schema, Version, context_of, qualified
 from raftkafka.schemas.errors import InvalidSchemaError, LimitError
+from raftkafka.schemas.formats import Origin
 from raftkafka.schemas.limits import IMPORTS_MAX
 from raftkafka.schemas.parser import Source
 
@@ -83,15 +84,40 @@ async def canonical(state: State, call: Call, subject: str, schema: Schema, *, n
 
 async def keys_of(state: State, call: Call, subject: str, schema: Schema, *, normalize: bool) -> list[int]:
     """The hashes that a pinned schema shares with its other spellings, the strictest first. Empty if it does not parse."""
-    context = context_of(subject)
-    references = frozenset(
-        (each.name, qualified(each.subject, context), each.version) for each in sliced(schema.references)
-    )
+    references = _reference_set(subject, schema)
     try:
         digests = await call.ask("spellings", source(state, subject, schema), normalize)
     except InvalidSchemaError:
         return []
     return [hash((schema.type, kind, digest, references)) for kind, digest in digests]
+
+
+async def earlier_keys(state: State, call: Call, subject: str, schema: Schema, *, normalize: bool) -> list[int]:
+    """The hashes by which release 0.4.0 has compared a pinned Protobuf schema. Empty if its text was today's."""
+    if schema.type != "PROTOBUF":
+        return []
+    references = _reference_set(subject, schema)
+    try:
+        texts = await call.ask("earlier_texts", source(state, subject, schema), normalize)
+    except InvalidSchemaError:
+        return []
+    return [hash(("earlier", normalize, each, references)) for each in texts]
+
+
+async def origin(state: State, call: Call, version: Version) -> Origin:
+    """Which releases can have stored the version's text. Only Protobuf tells them apart."""
+    if version.schema.type != "PROTOBUF":
+        return "any"
+    with suppress(InvalidSchemaError):
+        found: Origin = await call.ask("origin", source(state, version.subject, version.schema))
+        return found
+    return "other"
+
+
+def _reference_set(subject: str, schema: Schema) -> frozenset[tuple[str, str, int]]:
+    """The references, apart from their order and from how they name their context."""
+    context = context_of(subject)
+    return frozenset((each.name, qualified(each.subject, context), each.version) for each in sliced(schema.references))
 
 
 async def reading(state: State, call: Call, version: Version) -> Reading:
@@ -115,6 +141,10 @@ async def reading(state: State, call: Call, version: Version) -> Reading:
         return state.note_reading(version, Reading(fault=str(error)))
 
     keys = await keys_of(state, call, version.subject, schema, normalize=True)
+    earlier = await earlier_keys(state, call, version.subject, schema, normalize=False)
+    # These keys ignore how a sender counts messages, so only a text that 0.4.0 can have stored gets them.
+    if earlier and await origin(state, call, version) != "other":
+        keys += earlier + await earlier_keys(state, call, version.subject, schema, normalize=True)
     if whole.imports:
         # Generated Avro classes carry their schema with the referenced types inlined.
         with suppress(InvalidSchemaError):

@@ -2,6 +2,7 @@
 
 Java parses a schema and prints it again before it looks it up, so equal schemas can have different texts. Among several
 equal versions, one with the text that was sent is preferred, then one with its canonical text, and then the newest.
+A Protobuf text that only release 0.4.0 has stored is also found in each form in which that release found it.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.registry.call import Call
 from raftkafka.registry.contracts import matches, unnumbered
-from raftkafka.registry.resolution import canonical, keys_of, pinned, reading, source
+from raftkafka.registry.resolution import canonical, earlier_keys, keys_of, origin, pinned, reading, source
 from raftkafka.registry.state import State
 from raftkafka.registry.values import Schema, Version
 from raftkafka.schemas.errors import InvalidSchemaError, LimitError
@@ -58,7 +59,23 @@ class Search:
                 raise
             return found
         found = self._with_text(stored) or exact or await self._respelled(sent, stored, is_exhaustive=is_exhaustive)
+        earlier = await self._as_earlier(sent, stored)
+        if earlier is not None and (found is None or await self._precedes(earlier, found)):
+            return earlier
         return found or stored
+
+    async def counted_differently(self) -> tuple[Version, str] | None:
+        """After a search without a result: a version that differs only in message indexes, and one such message."""
+        if self.variants[0].type != "PROTOBUF":
+            return None
+        with suppress(InvalidSchemaError):
+            sent = pinned(self.state, self.subject, self.variants[0])
+            for message, text in await self.call.ask("other_countings", source(self.state, self.subject, sent)):
+                other = replace(self, variants=[replace(each, text=text) for each in self.variants])
+                found = await other.result(is_exhaustive=False)
+                if isinstance(found, Version):
+                    return found, message
+        return None
 
     def _with_text(self, sent: Schema) -> Version | None:
         """The newest version that is stored with exactly this text and these references."""
@@ -75,17 +92,18 @@ class Search:
         if not self.state.count(self.subject):
             return None
         keys = await keys_of(self.state, self.call, self.subject, sent, normalize=self.normalize)
-        if self._has_unparsed():
-            for each in sliced_sparsely(self.state.versions(self.subject, deleted=True, last=RESPELLED_MAX)):
-                if self._is_unparsed(each) and each.schema.type == sent.type and self.counts(each):
-                    await reading(self.state, self.call, each)
-
+        await self._parse_newest(sent.type)
         alike = self._with_keys(keys)
         former = await self._former(sent, stored) if len(alike) != 1 else None
         if former is not None and (not alike or former in alike):
             return former
         if not alike and keys and is_exhaustive:
             alike = await self._among_older(keys)
+        if len(alike) > 1 and await origin(self.state, self.call, alike[0]) == "earlier":
+            # Release 0.4.0 told these texts apart. `_as_earlier` finds the first one if that was its answer.
+            for each in alike[1:]:
+                if await origin(self.state, self.call, each) == "any":
+                    return each
         return next(iter(alike), None)
 
     async def _former(self, sent: Schema, stored: Schema) -> Version | None:
@@ -94,6 +112,32 @@ class Search:
             texts = await self.call.ask("earlier_texts", source(self.state, self.subject, sent), self.normalize)
         found = (self._with_text(replace(stored, text=each)) for each in texts)
         return next(filter(None, found), None)
+
+    async def _as_earlier(self, sent: Schema, stored: Schema) -> Version | None:
+        """The version that release 0.4.0 has found for a Protobuf schema of which it made another text than today's."""
+        keys = await earlier_keys(self.state, self.call, self.subject, sent, normalize=self.normalize)
+        if not keys:
+            return None
+        if former := await self._former(sent, stored):
+            return former
+        await self._parse_newest(sent.type)
+        return next(iter(self._with_keys(keys)), None)
+
+    async def _precedes(self, earlier: Version, found: Version) -> bool:
+        """Whether the answer of release 0.4.0 replaces today's. References name a version, so it should stay the same.
+
+        A version that was registered to replace the earlier one keeps its senders, because it counts messages their way.
+        """
+        if earlier is found or (earlier.deleted and not found.deleted):
+            return False
+        is_obsolete = await origin(self.state, self.call, earlier) == "earlier"
+        return is_obsolete and await origin(self.state, self.call, found) != "other"
+
+    async def _parse_newest(self, schema_type: str) -> None:
+        if self._has_unparsed():
+            for each in sliced_sparsely(self.state.versions(self.subject, deleted=True, last=RESPELLED_MAX)):
+                if self._is_unparsed(each) and each.schema.type == schema_type and self.counts(each):
+                    await reading(self.state, self.call, each)
 
     async def _among_older(self, keys: Sequence[int]) -> list[Version]:
         """Parse the remaining versions, newest first, until one matches."""

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import json
+from contextlib import suppress
+from itertools import product
 from types import SimpleNamespace
 from typing import Any, Final
 
@@ -16,6 +18,7 @@ from raftkafka.registry.decision import decide
 from raftkafka.registry.resolution import source
 from raftkafka.registry.state import State
 from raftkafka.schemas.documents import compact
+from raftkafka.schemas.errors import RegistryError
 from raftkafka.schemas.formats import load, parse
 
 _ALL_RIGHTS: Final = SimpleNamespace(may=lambda *_: True, admits=lambda *_: True, user="ann")
@@ -36,6 +39,30 @@ _PROTOBUF: Final = {
         [("Pay", '{"iban": "x", "cents": 3}')],
     ),
 }
+_MAP: Final = "map<string, string> labels = 2;"
+_FORMS: Final = {
+    "map-first": f"int32 z = 3; {_MAP} {_EVENTS} int32 a = 1;",
+    "sorted": f"int32 a = 1; {_MAP} int32 z = 3; {_EVENTS}",
+    "entry-first": f"int32 z = 3; repeated LabelsEntry labels = 2; {_ENTRY} {_EVENTS} int32 a = 1;",
+    "map-last": f"int32 z = 3; {_EVENTS} {_MAP} int32 a = 1;",
+    "escaped": 'int32 z = 3 [json_name = "\\303\\274"]; int32 a = 1;',
+    "escaped-sorted": 'int32 a = 1; int32 z = 3 [json_name = "\\303\\274"];',
+}
+"""Bodies of one message. Each is sent as a text and as a descriptor."""
+_HISTORIES: Final = (
+    ("map-first",),
+    ("map-first descriptor",),
+    ("map-first normalized",),
+    ("map-first descriptor normalized",),
+    ("escaped",),
+    ("map-first", "map-last"),
+    ("map-last", "map-first"),
+    ("sorted", "map-last normalized"),
+    ("map-first", "sorted", "map-last"),
+    ("sorted", "map-first"),
+    ("sorted normalized", "map-first"),
+)
+"""What each subject registers."""
 _AVRO: Final = {
     "attributes": (
         """{"type": "record", "name": "shop.Basket", "doc": null, "aliases": [], "owner": "me", "fields": [
@@ -104,6 +131,32 @@ def _requests() -> dict[str, tuple[dict[str, Any], Any]]:
     return found
 
 
+async def _record_forms() -> dict[str, Any]:
+    """Look up each form in each subject of `_HISTORIES`, and note the id and version of those that are found."""
+    registry = Registry([])
+    price = 'syntax = "proto3"; message Price {}'
+    await registry.post("/subjects/price/versions", {"schemaType": "PROTOBUF", "schema": price})
+    shared = {"schemaType": "PROTOBUF", "references": [{"name": "price.proto", "subject": "price", "version": 1}]}
+    forms = {}
+    for name, body in _FORMS.items():
+        text = f'{_PROTO3}import "price.proto"; message Order {{ {body} Price price = 4; reserved 9; reserved "old"; }}'
+        descriptor = parse("PROTOBUF", text, (("price.proto", price),)).formatted("serialized")
+        forms |= {name: shared | {"schema": text}, f"{name} descriptor": shared | {"schema": descriptor}}
+
+    found = []
+    for at, history in enumerate(_HISTORIES):
+        for step in history:
+            name = step.removesuffix(" normalized")
+            await registry.post(f"/subjects/s{at}/versions?normalize={name != step}", forms[name])
+        answers = []
+        for name, normalize in product(forms, (False, True)):
+            with suppress(RegistryError):
+                answer = await registry.post(f"/subjects/s{at}?normalize={normalize}", forms[name])
+                answers.append([name, normalize, answer["id"], answer["version"]])
+        found.append([f"s{at}", answers])
+    return {"log_of_forms": registry.log, "forms": list(forms.items()), "found": found}
+
+
 async def _record() -> dict[str, Any]:
     registry = Registry([])
     schemas = []
@@ -119,7 +172,7 @@ async def _record() -> dict[str, Any]:
             schemas.append(
                 {"subject": subject, "query": query, "request": request, "id": answer["id"], "records": written}
             )
-    return {"log": registry.log, "schemas": schemas}
+    return {"log": registry.log, "schemas": schemas, **await _record_forms()}
 
 
 if __name__ == "__main__":

@@ -32,15 +32,33 @@ async def check(recorded, kind):
     assert registry.log == recorded["log"]
 
 
+async def check_forms(recorded):
+    forms = dict(recorded["forms"])
+    for subject, answers in recorded["found"]:
+        assert answers
+        for name, normalize, *expected in answers:
+            for path in (f"/subjects/{subject}", f"/subjects/{subject}/versions"):
+                # The answer must not depend on which versions the node has parsed.
+                answer = await Registry(recorded["log_of_forms"]).post(f"{path}?normalize={normalize}", forms[name])
+                assert [answer["id"], answer["version"]] == expected, (path, name, normalize)
+
+
 @pytest.mark.parametrize("kind", ["avro", "json", "protobuf"])
 async def test_recorded_schemas_keep_working(kind):
     await check(json.loads(RECORDED.read_text()), kind)
 
 
+@pytest.mark.long
+async def test_a_protobuf_schema_is_found_in_each_form_in_which_the_release_found_it():
+    await check_forms(json.loads(RECORDED.read_text()))
+
+
 @pytest.mark.release
 @pytest.mark.timeout(900)
 async def test_the_schemas_of_the_running_release_keep_working():
-    await check(json.loads(printed_by_release()), "")
+    recorded = json.loads(printed_by_release())
+    await check(recorded, "")
+    await check_forms(recorded)
 
 
 def printed_by_release():

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Sequence
 from importlib import import_module
 from types import ModuleType
-from typing import Final, NamedTuple, Protocol, Self
+from typing import Final, Literal, NamedTuple, Protocol, Self
 
 from raftkafka.schemas.cache import Cache
 from raftkafka.schemas.errors import Code, InvalidSchemaError, RegistryError
@@ -20,6 +20,8 @@ _PARSED_BYTES_PER_CHAR: Final = 50
 
 Imports = tuple[tuple[str, str], ...]
 """The name and text of each direct or indirect reference; each follows those that it depends on."""
+Origin = Literal["earlier", "any", "other"]
+"""The source of a stored text: only release 0.4.0, any release, or else a later release or another registry."""
 
 
 class Problem(NamedTuple):
@@ -46,6 +48,14 @@ class Parsed(Protocol):
     def earlier_texts(self, *, normalize: bool) -> tuple[str, ...]:
         """What earlier releases have stored for this source, where that differs from `text`."""
         return ()
+
+    def origin(self) -> Origin:
+        """Which releases can have stored exactly this source."""
+        return "any"
+
+    def other_countings(self) -> list[tuple[str, str]]:
+        """The sources that differ from this one only in the indexes of their messages, each after one such message."""
+        return []
 
     def check_new(self, *, defaults: bool, earlier: Sequence[Self] = ()) -> None:
         """Apply the rules that only new schemas must meet, if the format has any. Raises InvalidSchemaError.

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import base64
 from collections import Counter
-from collections.abc import Set
 from contextlib import suppress
 from functools import cached_property
 from itertools import product
@@ -21,7 +20,7 @@ from google.protobuf.empty_pb2 import Empty
 from google.protobuf.message import DecodeError, Message
 from google.protobuf.unknown_fields import UnknownFieldSet
 
-from raftkafka.schemas.formats import Imports, Parsed, Problem
+from raftkafka.schemas.formats import Imports, Origin, Parsed, Problem
 from raftkafka.schemas.formats.protobuf_changes import Comparison
 from raftkafka.schemas.formats.protobuf_files import META, META_NUMBER, Files, is_descriptor
 from raftkafka.schemas.formats.protobuf_indexes import (
@@ -86,16 +85,30 @@ class ParsedSchema(Parsed):
     def earlier_texts(self, *, normalize: bool) -> tuple[str, ...]:
         if self._repair is not None:
             return ()
-        earlier = Printer(
-            self._sent, self._sent_pool, entries_of(self._sent), normalize=normalize, is_earlier=True
-        ).text()
+        earlier = self._printed_earlier(normalize=normalize)
         return () if earlier == self.text(normalize=normalize) else (earlier,)
+
+    def origin(self) -> Origin:
+        earlier = self._printed_earlier(normalize=False)
+        if self._source not in (earlier, self._printed_earlier(normalize=True)):
+            return "other"
+        # Today only a descriptor is stored with its messages in protoc's order.
+        today = Printer(self._sent, self.pool, self._inline_maps(self._sent), normalize=False).text()
+        return "any" if earlier == today else "earlier"
+
+    def other_countings(self) -> list[tuple[str, str]]:
+        for_java = moved_last(self._sent, entries_of(self._sent) | groups_of(self._sent))
+        java_indexes = indexes_of(for_java, without=groups_of(self._sent))
+        protoc_indexes = indexes_of(self._sent)
+        moved = [name for path, name in java_indexes.items() if protoc_indexes.get(path) != name]
+        if self._has_edition or not moved:
+            return []
+        return [(as_written(moved[0]), _serialized(each)) for each in (for_java, self._sent)]
 
     def formatted(self, form: str) -> str | None:
         if form != "serialized":
             return None
-        file = self._sent if len(self.countings) > 1 else self._file
-        return base64.b64encode(file.SerializeToString()).decode()
+        return _serialized(self._sent if len(self.countings) > 1 else self._file)
 
     def problems_reading(self, writer: Self) -> list[Problem]:
         found = Comparison([writer._file, *writer._imported], [self._file, *self._imported]).problems()
@@ -141,17 +154,27 @@ class ParsedSchema(Parsed):
         if self._repair is not None and not self._repair.is_faithful:
             return self._source
         file = self._file
-        maps: Set[str]
-        if self._has_edition:
-            maps = entries_of(file)
-        elif normalize and not self._is_descriptor and not self._keeps_entries():
+        if normalize and not (self._has_edition or self._is_descriptor or self._keeps_entries()):
             # A Java client that normalizes does not count map entries, even if they have blocks.
             maps = maps_of(file, any_name=True)
             file = moved_last(file, maps | groups_of(file))
         else:
-            groups = groups_of(file)
-            maps = trailing(file, maps_of(file, any_name=False) | groups) - groups
+            maps = self._inline_maps(file)
         return Printer(file, self.pool, maps, normalize=normalize).text()
+
+    def _inline_maps(self, file: FileDescriptorProto) -> set[str]:
+        """The map entries that `map<>` can declare without changing the index of a message."""
+        if self._has_edition:
+            return entries_of(file)
+        groups = groups_of(file)
+        return trailing(file, maps_of(file, any_name=False) | groups) - groups
+
+    def _printed_earlier(self, *, normalize: bool) -> str:
+        return Printer(self._sent, self._sent_pool, entries_of(self._sent), normalize=normalize, is_earlier=True).text()
+
+
+def _serialized(file: FileDescriptorProto) -> str:
+    return base64.b64encode(file.SerializeToString()).decode()
 
 
 def _pool_of(files: Files, file: FileDescriptorProto) -> DescriptorPool:

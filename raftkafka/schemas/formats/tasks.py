@@ -8,7 +8,7 @@ from hashlib import sha256
 from typing import Any
 
 from raftkafka.schemas.errors import InvalidSchemaError
-from raftkafka.schemas.formats import Parsed, Problem, parse
+from raftkafka.schemas.formats import Origin, Parsed, Problem, parse
 
 
 def parsed(source: Sequence[Any]) -> Parsed:
@@ -37,6 +37,14 @@ def spellings(source: Sequence[Any], normalize: bool) -> list[tuple[str, str]]:
 
 def earlier_texts(source: Sequence[Any], normalize: bool) -> tuple[str, ...]:
     return parsed(source).earlier_texts(normalize=normalize)
+
+
+def origin(source: Sequence[Any]) -> Origin:
+    return parsed(source).origin()
+
+
+def other_countings(source: Sequence[Any]) -> list[tuple[str, str]]:
+    return parsed(source).other_countings()
 
 
 def check_new(source: Sequence[Any], defaults: bool, *earlier: Sequence[Any]) -> None:
