@@ -26,6 +26,8 @@ from tests.compatibility.release import (
     FIRST_RELEASE,
     PREVIOUS_RELEASE,
     RELEASE_0_3_0,
+    RELEASE_0_4_0,
+    RELEASE_0_5_0,
     HistoryMissingError,
     Release,
     release,
@@ -35,7 +37,7 @@ from tests.integration.test_scripts_cluster import run
 from tests.support.cluster_fixtures import assert_no_traceback
 from tests.support.clusters import PATIENCE_S, ROOT, Cluster, eventually
 
-LEVELS = {FIRST_RELEASE: 1, RELEASE_0_3_0: 8, PREVIOUS_RELEASE: 13}
+LEVELS = {FIRST_RELEASE: 1, RELEASE_0_3_0: 8, RELEASE_0_4_0: 13, RELEASE_0_5_0: 14}
 """The feature level of the clusters that each release creates."""
 THERE_AND_BACK = [(node_id, back) for back in (False, True, False) for node_id in (1, 2, 3)]
 """Each step restarts a node, with the release if it goes back."""
@@ -272,6 +274,9 @@ def test_a_missing_commit_is_an_error_that_names_the_remedy() -> None:
     [
         pytest.param(FIRST_RELEASE, THERE_AND_BACK, None, id="first"),
         pytest.param(RELEASE_0_3_0, ONE_GOES_BACK, None, id="0.3.0"),
+        pytest.param(RELEASE_0_4_0, THERE_AND_BACK, None, id="0.4.0"),
+        # CI raises the level only here, because the previous release has the highest one.
+        pytest.param(RELEASE_0_4_0, ONE_GOES_BACK, 100, id="0.4.0-short", marks=pytest.mark.long),
         pytest.param(PREVIOUS_RELEASE, THERE_AND_BACK, None, id="previous"),
         pytest.param(PREVIOUS_RELEASE, ONE_GOES_BACK, 100, id="previous-short", marks=pytest.mark.long),
     ],

@@ -10,11 +10,11 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from tests.chaos.hosts import why_no_hosts
-from tests.compatibility.release import PREVIOUS_RELEASE, release
+from tests.compatibility.release import PREVIOUS_RELEASE, RELEASE_0_4_0, release
 from tests.console.conftest import why_not as why_no_browser
 from tests.machines.site import Site
 from tests.machines.story import Story
-from tests.machines.upgrade import Upgrade
+from tests.machines.upgrade import Upgrade, UpgradeWithoutBundles
 from tests.support.prometheus_server import why_no_prometheus
 from tests.support.skips import is_refused
 from tests.systemd.archive import make_archive
@@ -40,9 +40,10 @@ def main() -> int:
             with Site() as site:
                 tell(site, Story(site, archive, is_short=options.only == "short").chapters())
         if options.only in (None, "upgrade"):
-            previous = make_archive(Path(scratch, "previous"), release(PREVIOUS_RELEASE).directory)
-            with Site() as site:
-                tell(site, Upgrade(site, archive, previous).chapters())
+            for commit, story in ((PREVIOUS_RELEASE, Upgrade), (RELEASE_0_4_0, UpgradeWithoutBundles)):
+                previous = make_archive(Path(scratch, commit), release(commit).directory)
+                with Site() as site:
+                    tell(site, story(site, archive, previous).chapters())
     print(f"\npassed in {time.monotonic() - began:.0f} s", flush=True)
     return 0
 

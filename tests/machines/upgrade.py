@@ -1,6 +1,6 @@
-"""An upgrade from the previous release under load, by the commands of the manual.
+"""An upgrade from an earlier release under load, by the commands of the manual.
 
-A new cluster has a feature level that the previous release cannot read, so this story needs a cluster of its own.
+The earlier release creates the cluster, at its own feature level, so this story needs a cluster of its own.
 """
 
 from __future__ import annotations
@@ -29,18 +29,7 @@ class Upgrade:
         return [self.previous_release, self.upgrade, self.finalize, self.bundles, self.reboot]
 
     def previous_release(self) -> None:
-        unpack(self._archive, self._site.admin)
-        shell(self._site.admin, "deploy/install.sh")
-        self._admin.follow(self._manual["Install"][:1])
-        side_by_side(self._install_by_hand, NODES)
-        first = ("rk", "user", "set", "admin", "--server-properties", "/etc/raftkafka/server-1.properties")
-        password = self._admin.read("secrets/admin.password")
-
-        def refusal() -> object:
-            done = self._site.hosts[1].run(*first, stdin=password, check=False)
-            return done.returncode and done.stdout
-
-        until_none(refusal, "the first user exists")
+        self._install_previous()
         self._admin.follow(self._manual["Use the cluster"][:1])
         self._admin.wait_until_healthy()
         self._application.start()
@@ -62,7 +51,7 @@ class Upgrade:
         self._application.assert_writes()
 
     def bundles(self) -> None:
-        """A cluster that was set up by hand takes the bundles that match its files, and then their renewal."""
+        """The cluster takes the bundles that match its files, also if it was set up by hand, and then their renewal."""
         self._admin.follow([each for each in self._manual["Install"] if each.node])
         self._admin.follow(self._manual["Renew the certificates"])
         self._admin.wait_until_healthy()
@@ -72,15 +61,21 @@ class Upgrade:
         self._application.finish()
         self._admin.reboot_all()
 
-    def _install_by_hand(self, node: int) -> None:
-        """The install.sh of the previous release takes no bundle, so its files are copied as that manual said."""
-        host = self._site.hosts[node]
-        unpack(self._previous, host, "previous")
-        self._site.copy(f"{DIRECTORY}/{host.name}", host)
-        shell(host, "previous/install.sh")
-        files = f"{host.name}/{{server-{node}.properties,node-{node}.pem,ca.pem,cluster.secret}}"
-        shell(host, f"install -g raftkafka -m 640 {files} /etc/raftkafka/ && rm -r {host.name}")
-        shell(host, f"systemctl enable --quiet --now raftkafka@{node}")
+    def _install_previous(self) -> None:
+        """The earlier release writes the bundles and installs them. Then the administrator gets today's `rk`."""
+        site = self._site
+        for machine in (site.admin, *site.hosts.values()):
+            unpack(self._previous, machine, "previous")
+        shell(site.admin, "previous/install.sh")
+        deploy, *installations, _ = self._manual["Install"]
+        self._admin.follow([deploy])
+        earlier = [each._replace(text=each.text.replace("deploy/", "previous/")) for each in installations]
+        side_by_side(lambda command: self._admin.follow([command]), earlier)
+        self._install_rk()
+
+    def _install_rk(self) -> None:
+        unpack(self._archive, self._site.admin)
+        shell(self._site.admin, "deploy/install.sh")
 
     def _running_versions(self) -> set[str]:
         """A node's interpreter is in /opt/raftkafka/versions/VERSION-BUILD."""
@@ -88,6 +83,32 @@ class Upgrade:
             self._site.hosts[node].run("cat", f"/proc/{pid}/cmdline") for node, pid in self._admin.processes().items()
         ]
         return {line.stdout.removeprefix("/opt/raftkafka/versions/").partition("-")[0] for line in lines}
+
+
+class UpgradeWithoutBundles(Upgrade):
+    """The install.sh of release 0.4.0 takes no bundle, so a bundle's files are copied as that manual said."""
+
+    def _install_previous(self) -> None:
+        self._install_rk()
+        self._admin.follow(self._manual["Install"][:1])
+        side_by_side(self._install_by_hand, NODES)
+        first = ("rk", "user", "set", "admin", "--server-properties", "/etc/raftkafka/server-1.properties")
+        password = self._admin.read("secrets/admin.password")
+
+        def refusal() -> object:
+            done = self._site.hosts[1].run(*first, stdin=password, check=False)
+            return done.returncode and done.stdout
+
+        until_none(refusal, "the first user exists")
+
+    def _install_by_hand(self, node: int) -> None:
+        host = self._site.hosts[node]
+        unpack(self._previous, host, "previous")
+        self._site.copy(f"{DIRECTORY}/{host.name}", host)
+        shell(host, "previous/install.sh")
+        files = f"{host.name}/{{server-{node}.properties,node-{node}.pem,ca.pem,cluster.secret}}"
+        shell(host, f"install -g raftkafka -m 640 {files} /etc/raftkafka/ && rm -r {host.name}")
+        shell(host, f"systemctl enable --quiet --now raftkafka@{node}")
 
 
 def _version(archive: Path) -> str:

@@ -5,7 +5,6 @@ The old package is deleted, so neither a test nor a child process can import it.
 
 from __future__ import annotations
 
-import inspect
 import os
 import re
 import shutil
@@ -18,7 +17,6 @@ from typing import Final
 import raftkafka
 from tests.compatibility.previous.selection import Selection, has_tests, usable_in
 from tests.compatibility.release import PREVIOUS_RELEASE, ROOT, check_out
-from tests.runbooks.pages import timeout_of
 
 PRODUCT: Final = ("raftkafka", "deploy", "pyproject.toml", "setup.py", "MANIFEST.in", "requirements.lock")
 FETCHED: Final = (".tools", ".conformance")
@@ -56,7 +54,6 @@ def make_tree(tree: Path) -> dict[str, list[str]]:
     shutil.copy(tree / "pyproject.toml", tree / PYTEST_SETTINGS)
     shutil.copy(Path(__file__).with_name("outcomes.py"), tree / f"{PLUGIN}.py")
     _replace_product(tree)
-    _extend_runbook_timeouts(tree)
     # The tests of the pages copy the files that git tracks.
     for arguments in (["init", "--quiet"], ["add", "."]):
         subprocess.run(["git", *arguments], cwd=tree, check=True)
@@ -97,19 +94,6 @@ def _replace_product(tree: Path) -> None:
             shutil.copytree(ROOT / name, tree / name)
         else:
             shutil.copy2(ROOT / name, tree / name)
-
-
-def _extend_runbook_timeouts(tree: Path) -> None:
-    """0.4.0 gives every command of a runbook one minute, which is too short for the wait for MirrorMaker."""
-    file = tree / "tests" / "runbooks" / "pages.py"
-    text = file.read_text(encoding="utf-8")
-    for old, new in (
-        ("timeout=COMMAND_TIMEOUT_S", "timeout=timeout_of(text)"),
-        ('exits with 0")', 'exits with 0", timeout_s=timeout_of(step.text))'),
-    ):
-        assert text.count(old) == 1, "only 0.4.0 needs this function, so delete it"
-        text = text.replace(old, new)
-    file.write_text(f"{text}\n\n{inspect.getsource(timeout_of)}", encoding="utf-8")
 
 
 def _version_in(tree: Path) -> str:
