@@ -20,9 +20,10 @@ from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from contextvars import Context
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from raftkafka.client.losses import Outputs
+from raftkafka.client.producer.futures import Delivery, Pending
 from raftkafka.client.producer.log_relay import LogRelay, Subject
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.producer.receipt import Receipt
@@ -39,6 +40,7 @@ _log = logging.getLogger("raftkafka.client")
 
 ROOM_POLL_S: Final = 0.002
 PAUSE_WITHIN_S: Final = 2.0
+_ITSELF: Final = Subject.ITSELF
 
 Given = tuple[bytes | None, bytes | None, int | None, Headers]
 """The key, value, timestamp and headers of a record, not yet checked."""
@@ -130,12 +132,16 @@ class ProducerThread:
         size_bytes = estimated_size(fields[0], fields[1], fields[3])
         producer._check_record(topic, partition, size_bytes)
         losses = self.losses
-        record = _Record(topic, partition, fields, size_bytes, Receipt(), outputs, losses.sender(), losses.now, subject)
+        receipt = Receipt()
+        # The constructor of a named tuple is a Python function.
+        record = tuple.__new__(
+            _Record, (topic, partition, fields, size_bytes, receipt, outputs, losses.sender(), losses.now, subject)
+        )
         if not self._accept(record):
             self._wait_to_accept(record, timeout_s)
         for each in outputs:
             each.add(self)
-        return record.receipt
+        return receipt
 
     def _accept(self, record: _Record) -> bool:
         with self._sending:
@@ -267,32 +273,41 @@ class ProducerThread:
         await sleep(0)  # the callbacks of the last records
 
     def _pass_on(self) -> None:
-        for _ in range(len(self._records)):
-            record = self._records.popleft()
+        records, send = self._records, self._producer.send
+        batches: dict[Pending, list[tuple[_Record, asyncio.Future[RecordMetadata]]]] = {}
+        for _ in range(len(records)):
+            record = records.popleft()
             key, value, timestamp_ms, headers = record.fields
             try:
-                sent = self._producer.send(
+                sent = send(
                     record.topic, value, key=key, partition=record.partition, timestamp_ms=timestamp_ms, headers=headers
                 )
             except Exception as error:  # noqa: BLE001 - of a custom partitioner; the receipt passes it on
                 self._settle(record, error)
             else:
-                sent.add_done_callback(partial(self._sent, record))
+                outcome = cast("Delivery[RecordMetadata]", sent).outcome
+                if (batch := batches.get(outcome)) is None:
+                    batch = batches[outcome] = []
+                    sent.add_done_callback(partial(self._sent, batch))
+                batch.append((record, sent))
         if self._records:
             self._loop.call_soon(self._pass_on)
 
-    def _sent(self, record: _Record, sent: asyncio.Future[RecordMetadata]) -> None:
-        error = sent.exception()
-        self._settle(record, error if isinstance(error, Exception) else sent.result())
+    def _sent(self, batch: list[tuple[_Record, asyncio.Future[RecordMetadata]]], _: object) -> None:
+        """The futures of a batch are resolved together."""
+        for record, sent in batch:
+            error = sent.exception()
+            self._settle(record, error if isinstance(error, Exception) else sent.result())
 
     def _settle(self, record: _Record, outcome: RecordMetadata | Exception) -> None:
         self._settled_bytes += record.size_bytes
-        self.log_relay.subject = record.subject
+        relay = self.log_relay
+        relay.subject = record.subject
         if isinstance(outcome, Exception):
             self._fail(record, outcome)
         else:
             record.receipt.set_result(outcome)
-        self.log_relay.subject = Subject.ITSELF
+        relay.subject = _ITSELF
         self._resolved_bytes += record.size_bytes
 
     def _fail(self, record: _Record, error: Exception) -> None:
