@@ -10,7 +10,7 @@ import asyncio
 from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import Future
-from contextlib import asynccontextmanager, suppress
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from functools import partial
 from itertools import repeat
 from operator import add, index
@@ -148,10 +148,9 @@ class Reading(Positions):
             dispatch.is_draining = True
             self._loop.call_soon_threadsafe(dispatch.drain)
 
-    @asynccontextmanager
-    async def batch(
+    def batch(
         self, timeout_ms: int = 1_000, max_records: int | None = None
-    ) -> AsyncIterator[list[ConsumerRecord]]:
+    ) -> AbstractAsyncContextManager[list[ConsumerRecord]]:
         """`async with consumer.batch() as records` reads like `poll`. The list is empty if nothing arrives in time.
 
         Leaving the block normally finishes the records, and only finished records are committed. After an exception or a
@@ -159,6 +158,10 @@ class Reading(Positions):
 
         Raises like `poll`. After a RecordsLostError, the next `run` or `batch` begins at the last commit.
         """
+        return self._open_batch(timeout_ms, max_records)
+
+    @asynccontextmanager
+    async def _open_batch(self, timeout_ms: int, max_records: int | None) -> AsyncIterator[list[ConsumerRecord]]:
         self._check_readable()
         self._leave_polling()
         outputs, group = self._outputs, self._group

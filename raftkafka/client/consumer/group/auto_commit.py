@@ -7,16 +7,18 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from math import inf
 
 from raftkafka.client.consumer.group.commits import Commits
 from raftkafka.client.consumer.group.pending_commit import PendingCommit
 from raftkafka.client.consumer.group.settings import GroupSettings
-from raftkafka.client.types import RecordsLostError, TopicPartition
+from raftkafka.client.types import OffsetAndMetadata, RecordsLostError, TopicPartition
 from raftkafka.model.errors import RaftKafkaError
 
 _log = logging.getLogger("raftkafka.client")
+
+Offsets = Mapping[TopicPartition, OffsetAndMetadata]
 
 
 class AutoCommit:

@@ -12,9 +12,9 @@ from math import inf
 
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetcher import Fetcher
-from raftkafka.client.consumer.group.auto_commit import AutoCommit
+from raftkafka.client.consumer.group.auto_commit import AutoCommit, Offsets
 from raftkafka.client.consumer.group.commits import Commits
-from raftkafka.client.consumer.group.pending_commit import Choice, Offsets, PendingCommit, Postponed
+from raftkafka.client.consumer.group.pending_commit import Choice, PendingCommit, Postponed
 from raftkafka.client.losses import Losses, Outputs, TransactionOutcome
 from raftkafka.client.types import OffsetAndMetadata, RecordsLostError, TopicPartition
 

@@ -14,8 +14,6 @@ from raftkafka.client.losses import Losses
 from raftkafka.client.types import OffsetAndMetadata, TopicPartition
 from raftkafka.model.ids import TopicId
 
-Offsets = Mapping[TopicPartition, OffsetAndMetadata]
-
 
 class Choice(NamedTuple):
     """The offset for one partition, with the number of `seeks` and the `position` of its state at that time."""
@@ -88,7 +86,7 @@ class PendingCommit:
         if (error := self._losses.error()) is not None:
             raise error
 
-    def offsets(self) -> Offsets:
+    def offsets(self) -> dict[TopicPartition, OffsetAndMetadata]:
         """What to send now."""
         if not self._are_given:
             self.choices = {
