@@ -17,7 +17,7 @@ from raftkafka import client
 from raftkafka.client.admin import offset_resets
 
 CODE = client.ErrorCode.REQUEST_TIMED_OUT
-PAGE = Path(__file__).parents[3] / "docs" / "guides" / "client.md"
+PAGE = Path(__file__).parents[3] / "docs" / "reference" / "python-client.md"
 
 
 def classes_in(hint: object) -> set[type]:
@@ -53,7 +53,7 @@ def test_the_page_explains_exactly_the_exported_exceptions():
 def test_the_page_lists_every_setting_with_its_default(name):
     rows = dict(re.findall(r"^\| `(\w+)` \| ([^|]*)\|", PAGE.read_text(encoding="utf-8"), re.MULTILINE))
     if name == "ShareConsumer":  # the second column has the option of `rk worker`
-        workers = PAGE.with_name("workers.md").read_text(encoding="utf-8")
+        workers = (PAGE.parents[1] / "guides" / "workers.md").read_text(encoding="utf-8")
         rows |= dict(re.findall(r"^\| `(\w+)` \|[^|]*\| ([^|]*)\|[^|]*\|$", workers, re.MULTILINE))
     for parameter in inspect.signature(getattr(client, name)).parameters.values():
         if parameter.name not in {"connect", "random", "clock", "options"}:  # the first three are for the simulator
