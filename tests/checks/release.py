@@ -52,6 +52,7 @@ PARTS = with_pytest(
         Part("integration-4", tests="integration/test_[rs]*.py"),
         Part("integration-5", tests="integration extremes/test_real_nodes.py"),
         Part("other-tests", tests="."),
+        Part("endings", tests="endings"),
         Part("stores", tests="stores", needs=".tools/stores"),
         Part("ceph", tests="stores/test_ceph.py"),
         Part("chaos-tests", tests="chaos", needs=".tools/stores"),

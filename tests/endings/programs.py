@@ -1,6 +1,6 @@
 """A program that reads orders and sends a bill for each, in every style of the client's guide.
 
-It uses only public names, so it also runs on earlier releases. `python -m tests.endings.programs` forks a program for
+`python -m tests.endings.programs` forks a program for
 each line of stdin (a `Life` as JSON), and prints its exit code. A fork starts ten times faster than an interpreter.
 """
 
@@ -216,6 +216,50 @@ class Program:
                 async with producer.transaction() as transaction:
                     await self.poll(reader, producer, topic="atomic-bills")
                     await transaction.send_positions(reader)
+
+    async def batch(self) -> None:
+        async with self.consumer() as consumer, self.producer() as producer:
+            consumer.subscribe(["orders"])
+            while not self.is_done:
+                async with consumer.batch() as records:
+                    for record in records:
+                        await self.bill(producer, record)
+
+    async def batch_commit(self) -> None:
+        """It commits within the block, and automatically too."""
+        async with self.consumer() as consumer, self.producer() as producer:
+            consumer.subscribe(["orders"])
+            while not self.is_done:
+                async with consumer.batch() as records:
+                    for record in records:
+                        await self.bill(producer, record)
+                    await consumer.commit()
+
+    async def run_commit(self) -> None:
+        """Each handler commits while the other is at work."""
+
+        async def handle(record) -> None:
+            await self.bill(producer, record)
+            await consumer.commit()
+            if self.is_done:
+                consumer.drain()
+
+        async with self.consumer() as consumer, self.producer() as producer:
+            consumer.subscribe(["orders"])
+            await consumer.run(handle, concurrency=2)
+
+    async def run_transaction(self) -> None:
+        async def handle(record) -> None:
+            async with one_at_a_time, producer.transaction() as transaction:
+                await self.bill(producer, record, topic="atomic-bills")
+                await transaction.send_positions(reader)
+            if self.is_done:
+                reader.drain()
+
+        reader, one_at_a_time = self.consumer(enable_auto_commit=False), asyncio.Lock()
+        async with reader, self.producer(transactional_id="billing") as producer:
+            reader.subscribe(["orders"])
+            await reader.run(handle, concurrency=2)
 
     async def run_coroutines(self) -> None:
         async def handle(record) -> None:

@@ -1,4 +1,4 @@
-"""However a read-and-send program ends, and at whichever step, every committed input has its output.
+"""However a read-and-send program ends, and at whichever step, every committed input has its output, and no offset falls.
 
 A whole run tries each end at each step, and RAFTKAFKA_EXAMPLES selects a part. The seed draws the other circumstances.
 """
@@ -20,6 +20,7 @@ import pytest
 
 from raftkafka.client import Producer
 from raftkafka.testing import BlockingCluster
+from tests.endings.outcomes import stored_offsets
 from tests.endings.programs import ORDERS, STEPS, Life
 from tests.support.example_counts import examples
 from tests.support.seeds import SEED
@@ -31,6 +32,10 @@ STYLES = (
     "background_task",
     "manual_commit",
     "transaction",
+    "batch",
+    "batch_commit",
+    "run_commit",
+    "run_transaction",
     "run_coroutines",
     "run_threads",
     "worker",
@@ -110,13 +115,19 @@ def test_every_committed_input_has_its_output(style):
         asyncio.run(abort_last_transaction(cluster.bootstrap))
 
         bills = defaultdict(set)
-        for record in cluster.records("atomic-bills" if style == "transaction" else "bills"):
+        for record in cluster.records("atomic-bills" if "transaction" in style else "bills"):
             bills[record.key.decode()].add(record.value)
         committed = {life.name: committed_by(cluster, life) for life in lives}
+        histories = stored_offsets(cluster)
 
+    assert not {place: stored for place, stored in histories.items() if stored != sorted(stored)}, (
+        "an offset has fallen"
+    )
     lost = {life.name: missing for life in lives if (missing := committed[life.name] - bills[life.name])}
     assert not lost, f"{len(lost)} of {len(lives)} programs have committed inputs without outputs"
     for life in lives:
+        if life.end == "good-order" or "transaction" in style:
+            assert committed[life.name] == bills[life.name], f"the next run would repeat an output: {life}"
         if life.end == "good-order":
-            assert committed[life.name] == bills[life.name] != set(), f"a good end commits all its work: {life}"
+            assert committed[life.name], life
     assert any(committed.values())
