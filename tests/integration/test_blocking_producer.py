@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import gc
 import subprocess
 import sys
@@ -204,6 +205,23 @@ def test_a_callback_cannot_wait_for_its_own_thread(running, topic):
     with BlockingProducer(running.bootstrap, linger_ms=60_000) as producer:
         producer.send(topic, b"x").add_done_callback(flush)
     assert refused
+
+
+@pytest.mark.parametrize("error", [SystemExit, asyncio.CancelledError])
+def test_a_callback_that_exits_or_is_cancelled_leaves_no_other_record_unresolved(running, topic, caplog, error):
+    def fail(_) -> None:
+        raise error
+
+    with BlockingProducer(running.bootstrap, linger_ms=60_000) as producer:
+        producer.send(topic, b"0", partition=0)
+        producer.flush()
+        futures = [producer.send(topic, b"1", partition=0) for _ in range(100)]
+        for each in futures:
+            each.add_done_callback(fail)
+        producer.flush()
+        futures.append(producer.send(topic, b"2", partition=0))
+    assert [each.result(0).offset for each in futures] == list(range(1, 102))
+    assert f"a callback of a record has raised {error.__name__}" in caplog.text
 
 
 def test_a_producer_that_is_dropped_flushes_and_ends_its_thread(running, topic):

@@ -303,10 +303,14 @@ class ProducerThread:
         self._settled_bytes += record.size_bytes
         relay = self.log_relay
         relay.subject = record.subject
-        if isinstance(outcome, Exception):
-            self._fail(record, outcome)
-        else:
-            record.receipt.set_result(outcome)
+        try:
+            if isinstance(outcome, Exception):
+                self._fail(record, outcome)
+            else:
+                record.receipt.set_result(outcome)
+        except BaseException as error:  # noqa: BLE001 - of a callback
+            # A future catches only an Exception. `sys.exit` would end this thread, and leave other records unresolved.
+            _log.exception("a callback of a record has raised %s, which is ignored", type(error).__name__)
         relay.subject = _ITSELF
         self._resolved_bytes += record.size_bytes
 
