@@ -112,7 +112,7 @@ class BlockingProducer:
 
         Raises:
             RecordsLostError: records of the calling thread, or of threads that have ended, have failed, and no future
-                has passed that on. A main thread that has never sent also gets the losses of all other threads.
+                has passed that on. A thread that has never sent also gets the losses of all other threads.
             ApiError: REQUEST_TIMED_OUT after `timeout_ms`. The outcome is unknown: the producer keeps sending the
                 records, and the next flush reports all losses.
         """

@@ -79,10 +79,9 @@ class ThreadLosses:
     def take_for_flush(self) -> Losses:
         """The losses of the calling thread, and those of ended threads.
 
-        A main thread that has sent nothing can only be flushing for other threads, so it gets theirs too.
+        A thread that has sent nothing can only be flushing for other threads, so it gets theirs too.
         """
-        has_sent = hasattr(self._local, "sender")
-        return self._take(of_all=not has_sent and threading.get_ident() == threading.main_thread().ident)
+        return self._take(of_all=not hasattr(self._local, "sender"))
 
     def take_for_end(self) -> Losses:
         """All losses that have not been reported."""

@@ -64,6 +64,7 @@ def test_threads_that_share_a_batch_each_get_their_own_records(losses, threads):
     for thread in (first, second, first):
         thread(lose, losses, error, sent_at=0)
     losses.sender()
+    bystander(losses.sender)
     assert (flushed(losses), bystander(flushed, losses)) == (0, 0)
     assert [each(flushed, losses) for each in (second, first, second, first)] == [1, 2, 0, 0]
     assert ended(losses) == 0
@@ -77,6 +78,13 @@ def test_an_idle_main_thread_and_the_end_get_all_losses_without_taking_them(loss
     assert [threads[0](flushed, losses), threads[0](flushed, losses)] == [1, 0]
     threads[1].shutdown()
     assert flushed(losses) == ended(losses) == 0
+
+
+def test_a_thread_that_only_flushes_gets_the_losses_of_the_others(losses, threads):
+    lose(losses)  # as before `await asyncio.to_thread(producer.flush)`
+    threads[0](lose, losses)
+    assert [threads[1](flushed, losses), threads[1](flushed, losses)] == [2, 0]
+    assert [flushed(losses), threads[0](flushed, losses)] == [1, 1]
 
 
 def test_any_flush_reports_an_ended_thread_once(losses, threads):
@@ -146,5 +154,6 @@ def test_old_losses_are_summed_for_each_living_thread(monkeypatch, threads):
         with Thread() as short:
             short(lose, losses)
     assert len(losses._losses) < 12
+    threads[2](losses.sender)
     assert [threads[each](flushed, losses) for each in (2, 1, 0)] == [30, 30, 1]
     assert ended(losses) == 0
