@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 import json
+from base64 import b64decode
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.schema_registry import Schema, SchemaReference, header_schema_id_serializer
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
+from confluent_kafka.schema_registry.error import SchemaRegistryError
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.api.monitored_resource_pb2 import MonitoredResourceMetadata
+from google.protobuf.descriptor_pool import DescriptorPool
+from google.protobuf.message_factory import GetMessageClass
 from google.rpc.status_pb2 import Status
+
+from tests.unit.registry.test_protobuf_schemas import WITH_MAP, descriptor_of
 
 
 @pytest.fixture
@@ -65,3 +71,24 @@ def test_protobuf_registered_as_text(client, subject, round_trip):
     client.register_schema(f"{subject}-value", Schema(text, "PROTOBUF"))
     serializer = ProtobufSerializer(Status, client, {"auto.register.schemas": False, "use.latest.version": True})
     assert round_trip(Status(code=5), serializer, ProtobufDeserializer(Status, {}, client)).code == 5
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "remedy", [{"auto.register.schemas": True}, {"use.latest.version": True}], ids=["register", "latest"]
+)
+def test_a_producer_follows_the_advice_for_a_text_with_a_map_before_a_nested_message(
+    client, subject, round_trip, remedy
+):
+    file = DescriptorPool().AddSerializedFile(b64decode(descriptor_of(WITH_MAP)))
+    kind = GetMessageClass(file.message_types_by_name["Order"])
+    order, conf = kind(labels={"a": "b"}), {"auto.register.schemas": False}
+
+    def send(conf):
+        return round_trip(order, ProtobufSerializer(kind, client, conf), ProtobufDeserializer(kind, {}, client))
+
+    client.register_schema(f"{subject}-value", Schema(WITH_MAP, "PROTOBUF"))
+    (setting,) = remedy
+    with pytest.raises(SchemaRegistryError, match=f"gives Order.Paid another index.*{setting}=true"):
+        send(conf)
+    assert send(conf | remedy) == order
