@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from contextlib import AsyncExitStack
 
 import pytest
 
-from raftkafka.client import Admin, ApiError, Consumer, Producer, ShareConsumer
+from raftkafka.client import Admin, ApiError, BlockingProducer, Consumer, Producer, ShareConsumer
 from tests.support.clusters import eventually
 from tests.support.secure_cluster import SUPER, SecureCluster
 
@@ -98,3 +99,18 @@ async def test_clients_outlive_an_outage_at_their_start_and_at_a_renewal(cluster
             assert await admin.list_topics()
             for provider in providers:
                 provider.is_down, provider.failures = value == b"after the start", 0
+
+
+async def test_a_provider_that_exits_does_not_end_the_thread_of_a_blocking_producer(cluster):
+    def provide() -> str:
+        if exits:
+            sys.exit(exits.pop())
+        return cluster.tokens.token(SUPER)
+
+    def send() -> int:
+        login = {"security_protocol": "SASL_SSL", "sasl_mechanism": "OAUTHBEARER", "ssl_cafile": str(cluster.authority)}
+        with BlockingProducer(cluster.bootstrap, sasl_oauth_token_provider=provide, **login) as producer:
+            return producer.send_and_wait("orders", b"x", timeout_ms=60_000).offset
+
+    exits = [1]
+    assert (await asyncio.to_thread(send), exits) == (0, [])

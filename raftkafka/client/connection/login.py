@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import secrets
+import threading
 from collections.abc import Generator
 from typing import Final
 
@@ -53,6 +54,11 @@ class Login:
             token: object = await given if inspect.isawaitable(given) else given
         except ConfigurationError:
             raise
+        except SystemExit as error:
+            # In another thread, it would end only that thread, and with it the client.
+            if threading.current_thread() is threading.main_thread():
+                raise
+            raise ConfigurationError(f"the token provider raised {named(error)}") from error
         except (Exception, asyncio.CancelledError) as error:
             # The provider may have awaited a future that another task has cancelled.
             if not isinstance(error, Exception) and (task := asyncio.current_task()) and task.cancelling():
