@@ -11,6 +11,7 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from typing import Final, Protocol
 
+from raftkafka.client.transaction_outcome import TransactionOutcome
 from raftkafka.client.types import RecordsLostError
 from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -19,6 +20,8 @@ _log = logging.getLogger("raftkafka.client")
 ENDING_TIMEOUT_S: Final = 10.0
 """How long a client waits without progress if it stops after an exception, whose cause may be the cluster."""
 LOSSES_MAX: Final = 1_000
+OVERDRAFT_BYTES: Final = 64 << 20
+"""What each handler or `batch` block may send beyond a full buffer, because `send` cannot wait. It exceeds a fetch."""
 
 
 class Loss:
@@ -133,20 +136,6 @@ class Sends(Protocol):
         """Wait until the records that belong to `outputs` are acknowledged or have failed."""
 
 
-class TransactionOutcome:
-    """How one transaction ends. `is_committed` is None until that is known."""
-
-    def __init__(self) -> None:
-        self.is_committed: bool | None = None
-        self.on_commit: list[Callable[[], None]] = []
-
-    def decide(self, *, is_committed: bool) -> None:
-        self.is_committed = is_committed
-        callbacks, self.on_commit = self.on_commit, []
-        for callback in callbacks if is_committed else ():
-            callback()
-
-
 class Outputs:
     """The records that the reader of one consumer, or one job of a worker, has sent."""
 
@@ -156,9 +145,10 @@ class Outputs:
         self.is_crowded = False
         """A producer has filled half of its buffer. `run` and `batch` then `flush` before they take more records."""
         self.handlers = 0
-        """How many handlers or `batch` blocks may be at work. `send` cannot wait, so each may overdraw the buffer."""
-        self.transactions: dict[str, TransactionOutcome] = {}
-        """The last transaction with such records, for each transactional id."""
+        """How many handlers or `batch` blocks may be at work."""
+        self.on_transaction: Callable[[TransactionOutcome], None] | None = None
+        """Called when such records enter a transaction."""
+        self._overdrawn_bytes = 0
         self._producers: dict[Sends, None] = {}
 
     def watch_this_context(self) -> None:
@@ -172,6 +162,14 @@ class Outputs:
                 self._producers.pop(stopped, None)
             self._producers[producer] = None
 
+    def overdraw(self, size_bytes: int) -> bool:
+        """Whether a record may enter a full buffer."""
+        if self._overdrawn_bytes + size_bytes > self.handlers * OVERDRAFT_BYTES:
+            return False
+        self._overdrawn_bytes += size_bytes
+        self.is_crowded = True
+        return True
+
     @property
     def has_any(self) -> bool:
         return bool(self._producers)
@@ -180,7 +178,7 @@ class Outputs:
         """Wait until each record so far is acknowledged or has failed."""
         for producer in list(self._producers):
             await producer._flush_outputs(self)
-        self.is_crowded = False
+        self.is_crowded, self._overdrawn_bytes = False, 0
 
     async def confirm(self) -> None:
         """`flush`, and raise RecordsLostError if a record is lost."""
@@ -189,7 +187,7 @@ class Outputs:
             raise error
 
     def close(self) -> None:
-        self.is_closed = True
+        self.is_closed, self.on_transaction = True, None
         self._producers.clear()
 
 

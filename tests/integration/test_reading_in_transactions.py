@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import AsyncExitStack, suppress
+from contextlib import AsyncExitStack, nullcontext, suppress
 
 import pytest
 
 from raftkafka.client import CommitUnknownError, Consumer, Producer, TopicPartition, TransactionAbortedError
 from raftkafka.testing import Cluster
+from tests.support.clusters import eventually
 
 pytestmark = pytest.mark.integration
 
@@ -99,22 +100,75 @@ async def test_the_batch_of_an_aborted_transaction_is_read_again(cluster, consum
     await assert_billed_once(cluster)
 
 
-async def test_a_commit_that_is_confirmed_after_the_block_has_failed_moves_the_consumer_on(cluster, consumer, producer):
-    await cluster.delay("EndTxn", 30_000, times=1)
-    with suppress(TimeoutError):
+@pytest.mark.parametrize("turns_out", ["committed", "aborted"])
+async def test_a_commit_whose_answer_is_late_counts_until_the_producer_gives_up(cluster, consumer, producer, turns_out):
+    async def step() -> None:
         async with consumer.batch(30_000) as orders:
-            billing = asyncio.create_task(bill(producer, consumer, orders))
-            await cluster.records("bills", at_least=3)
-            billing.cancel()
-            await asyncio.wait([billing])
-            raise TimeoutError
+            await bill(producer, consumer, orders)
+
+    async def is_committing() -> bool:
+        return producer._transactions._undecided
+
+    if turns_out == "committed":
+        await cluster.delay("EndTxn", 30_000, times=1)
+    else:
+        await cluster.fail("EndTxn", "COORDINATOR_LOAD_IN_PROGRESS", times=None)
+    billing = asyncio.create_task(step())
+    await eventually(is_committing, "EndTxn is sent")
+    if turns_out == "committed":
+        await cluster.records("bills", at_least=3)
+    billing.cancel()
+    await asyncio.wait([billing])
     await cluster.heal()
-    assert await consumer.position(FIRST) == 0
     with pytest.raises(CommitUnknownError):
-        await producer.begin_transaction()
-    await producer.commit_transaction()
-    await bill_the_rest(producer, consumer)
+        await step()
+    assert await consumer.position(FIRST) == 3
+    if turns_out == "aborted":
+        await cluster.fail("EndTxn", "TRANSACTION_ABORTABLE")
+    with pytest.raises(CommitUnknownError) if turns_out == "aborted" else nullcontext():
+        await producer.commit_transaction()
+    async with Producer(cluster.bootstrap, transactional_id="billing") as successor:
+        await bill_the_rest(successor, consumer)
     await assert_billed_once(cluster)
+
+
+async def test_the_abort_of_a_transaction_around_run_has_its_records_read_again(cluster, consumer, producer):
+    async def handle(order) -> None:
+        if order.offset == 3 and failures:
+            raise failures.pop()
+        producer.send("bills", order.value)
+        if order.value == ORDERS[-1]:
+            consumer.drain()
+
+    failures = [KeyError()]
+    for _ in range(2):
+        with suppress(KeyError):
+            async with producer.transaction() as transaction:
+                await consumer.run(handle)
+                await transaction.send_positions(consumer)
+    await assert_billed_once(cluster)
+
+
+async def test_an_abort_that_the_block_catches_skips_its_records(cluster, consumer, producer):
+    async with consumer.batch(30_000), producer.transaction() as transaction:
+        producer.send("bills", b"dropped")
+        await transaction.abort()
+    assert await consumer.position(FIRST) == 3
+
+
+async def test_no_automatic_commit_passes_the_records_of_an_open_transaction(cluster, producer):
+    async def copy_three() -> None:
+        async with consumer.batch(30_000, 3) as orders:
+            for order in orders:
+                producer.send("bills", order.value)
+
+    async with Consumer(cluster.bootstrap, group_id="billing", auto_offset_reset="earliest") as consumer:
+        consumer.subscribe(["orders"])
+        async with producer.transaction():
+            await copy_three()
+        await producer.begin_transaction()
+        await copy_three()
+    assert (await cluster.committed("billing"))[FIRST] == 3
 
 
 async def test_the_transaction_of_a_handler_leaves_the_partition_of_another_handler_alone(cluster, consumer):

@@ -29,6 +29,7 @@ from raftkafka.client.consumer.fetcher import Fetcher, FetchSettings
 from raftkafka.client.consumer.last_read import LastRead
 from raftkafka.client.consumer.reading import Reading
 from raftkafka.client.consumer.slices import Slices
+from raftkafka.client.transaction_outcome import TransactionOutcome
 from raftkafka.client.types import (
     OffsetAndMetadata,
     RecordsLostError,
@@ -210,6 +211,7 @@ class Consumer(Reading):
                 settings=self._group_settings,
                 random=self._random,
                 outputs=self._outputs,
+                is_at_work=lambda: bool(self._work().of_caller()),
                 client_rack=self._client_rack,
                 may_block=self._has_sockets,
             )
@@ -368,21 +370,19 @@ class Consumer(Reading):
         assert self._last_read is not None
         committer, caller, work = group.committer, self._callers.latest, self._work()
         failure = None if caller.exception in (work.earlier_exception, self._commit_error) else caller.exception
-        is_interrupted = offsets is None and (failure is not None or self._last_read.is_abandoned)
-        if is_interrupted:
-            pending = committer.positions()
+        has_failed = failure is not None or self._last_read.is_abandoned
+        if offsets is not None:
+            pending = committer.given(_places(offsets))
+        elif has_failed:
+            pending = committer.positions(including=())
             committer.postpone(work.of_caller(), after_error=isinstance(failure, Exception))
             self._last_read.committer = caller
-        elif offsets is None:
-            pending = committer.positions(including=work.of_caller())
         else:
-            pending = committer.given(_places(offsets))
-            committer.postponed.remove(pending.choices)
-        pending.accepts_known_losses = committer.is_polled and failure is None and not is_interrupted
+            pending = committer.positions(including=work.of_caller())
         try:
-            await committer.commit(pending, timeout_s=self._api_timeout_s)
+            await committer.commit(pending, has_failed=has_failed, timeout_s=self._api_timeout_s)
         except ApiError as error:
-            self._commit_error = None if is_interrupted else error
+            self._commit_error = None if has_failed else error
             raise
 
     def _work(self) -> Dispatch | OpenBatch | LastRead:
@@ -394,7 +394,7 @@ class Consumer(Reading):
         self,
         offsets: Mapping[TopicPartition, int | OffsetAndMetadata] | None,
         writer: TransactionalWriter,
-        outcome: losses.TransactionOutcome,
+        outcome: TransactionOutcome,
         *,
         timeout_s: float,
     ) -> bool:
@@ -413,18 +413,20 @@ class Consumer(Reading):
             # Another handler may have its record in another transaction, which this one must not overwrite.
             others = self._dispatch.busy if own and self._dispatch is not None else ()
             partitions = [each for each, state in self._fetcher.states.items() if state in own or state not in others]
-            pending = group.committer.positions(partitions, including=own)
+            pending = group.committer.positions(own, partitions)
         else:
             pending = group.committer.given(_places(offsets))
-        is_sent = await group.commits.commit(pending, timeout_s=timeout_s, writer=writer)
-        outcome.on_commit.append(pending.answered)
-        return is_sent
+        return await group.committer.commit_in(outcome, pending, writer=writer, timeout_s=timeout_s)
 
     async def seek_to_committed(self, *partitions: TopicPartition) -> None:
         """Seek these partitions (default: all assigned) to their committed offsets. Use after an aborted transaction.
 
         A partition without a committed offset returns to where reading started. Raises ApiError.
         """
+        self._check_running()
+        committer = self._needed_group("seek_to_committed").committer
+        committer.postponed.decide(goes_on=True)
+        await committer.commit_postponed()
         places = await self.committed(partitions or self.assignment())
         for each, place in places.items():
             state = self._fetcher.states.get(each)

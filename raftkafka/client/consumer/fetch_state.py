@@ -25,6 +25,7 @@ class PartitionFetch:
         "generation",
         "high_watermark",
         "in_flight",
+        "is_revoked",
         "is_sought",
         "leader_only_until",
         "looking_up",
@@ -51,7 +52,9 @@ class PartitionFetch:
         self.unfinished = -1
         """The position before the records that the application may still be working on; -1 if there are none."""
         self.settled = -1
-        """The offset of the last commit, or where reading began after the last seek. Only a seek goes behind it."""
+        """The offset of the last commit, or else where reading began. Only a seek goes behind it."""
+        self.is_revoked = False
+        """The group may have given the partition to another member."""
         self.seeks = 0
         """Counts the calls of `unsettle`."""
         self.is_sought = False
@@ -92,9 +95,14 @@ class PartitionFetch:
         position = self.buffered.position
         return position if self.unfinished < 0 else min(max(self.unfinished, self.settled), position)
 
-    def unsettle(self) -> None:
-        """The application seeks, or the log no longer has the position. Earlier commits then bind no more."""
-        self.settled = -1
+    def unsettle(self, offset: float = -1) -> None:
+        """The application seeks to `offset`, or the log no longer has the position. The next position is then settled.
+
+        That would finish the records since the last commit, whose outputs may be lost. So a seek that does not go
+        behind that commit leaves it settled.
+        """
+        if not (self.settled <= offset and self.settled < self.buffered.position):
+            self.settled = -1
         self.seeks += 1
 
     def seek(self, offset: int) -> None:
@@ -115,10 +123,9 @@ class PartitionFetch:
             self.seek(self.finished)
         self.unfinished = -1
 
-    def go_back(self) -> None:
-        """Go back to the settled offset."""
-        if 0 <= self.settled < self.buffered.position:
-            self.seek(self.settled)
+    def go_back(self, offset: int) -> None:
+        if 0 <= offset < self.buffered.position:
+            self.seek(offset)
 
     def take(self, take: Callable[[], _Taken]) -> _Taken | None:
         """Call a method of `buffered`. If decoding fails, set `error`; the read after it fetches again.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
+from math import inf
 
 from raftkafka.client.connection.router import Router
 from raftkafka.client.consumer.fetch_state import PartitionFetch
@@ -34,7 +35,7 @@ class Positions(ABC):
         if offset < 0:
             raise ValueError(f"offset {offset} is negative")
         state = self._state(partition)
-        state.unsettle()
+        state.unsettle(offset)
         state.began_at = offset
         state.seek(offset)
         state.is_sought = True
@@ -51,7 +52,7 @@ class Positions(ABC):
     def _reset(self, partitions: Sequence[TopicPartition], timestamp: TimestampMs) -> None:
         self._router.thread.check()
         for state in [self._state(partition) for partition in partitions] or self._fetcher.states.values():
-            state.unsettle()
+            state.unsettle(inf if timestamp == LATEST else -1)
             state.began_at = -1
             state.reset(timestamp)
         self._fetcher.wake()

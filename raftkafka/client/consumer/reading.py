@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import asyncio
 from asyncio.tasks import sleep
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from functools import partial
 from itertools import repeat
 from operator import add, index
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from raftkafka.client.consumer.callers import Callers, notes_poller, notes_reader
 from raftkafka.client.consumer.fetch_state import PartitionFetch
@@ -64,6 +64,7 @@ class Reading(Positions):
         """What `async for` returns next, from the partition `_current`."""
         self._dispatch: Dispatch | None = None
         self._batch: OpenBatch | None = None
+        self._has_batch_failed = False
         self._handler_threads: dict[TopicPartition, Future[object]] = {}
         self._is_drain_asked = self._was_drained = False
         self._running = self._is_stopping = False
@@ -76,7 +77,7 @@ class Reading(Positions):
 
         Up to `concurrency` partitions are handled at once, each in its order. A record is finished when its handler
         returns, and only finished records are committed. A handler that is not a coroutine function runs in a thread.
-        No handler starts while a producer that the handlers use has filled half of its buffer.
+        If the handlers have filled half of a producer's buffer, the next one waits for the acknowledgements.
 
         Raises what a handler or `poll` raises, once the running handlers have finished. The next read begins with the
         record that has failed. After a RecordsLostError, the next `run` or `batch` begins at the last commit.
@@ -103,10 +104,9 @@ class Reading(Positions):
         if self._group is not None:
             self._group.release = dispatch.release
         try:
-            if self._group is not None and not dispatch.is_draining:
-                self._group.committer.report_loss()
-                await self._group.committer.repeat_lost()
-                self._fetcher.wake()
+            if self._group is not None:
+                await self._unless_drained(dispatch, self._group.committer.repeat_lost(also_unraised=True))
+            self._fetcher.wake()
             outputs.handlers = concurrency
             with clean_forks():
                 await self._dispatch_until_drained(dispatch)
@@ -123,6 +123,19 @@ class Reading(Positions):
                     self._group.release = None
         if dispatch.error is not None:
             raise dispatch.error
+
+    async def _unless_drained(self, dispatch: Dispatch, work: Coroutine[Any, Any, None]) -> None:
+        """The work may wait for a cluster that is down."""
+        task = self._loop.create_task(work)
+        task.add_done_callback(lambda _: self._fetcher.arrived.set())
+        try:
+            while not task.done() and not dispatch.is_draining:
+                self._fetcher.arrived.clear()
+                await self._fetcher.arrived.wait()
+        finally:
+            task.cancel()
+        if task.done():
+            task.result()
 
     async def _dispatch_until_drained(self, dispatch: Dispatch) -> None:
         while not dispatch.is_over:
@@ -168,20 +181,19 @@ class Reading(Positions):
         self._batch = batch = OpenBatch()
         try:
             if group is not None:
-                await group.committer.repeat_lost()
+                await group.committer.repeat_lost(also_unraised=self._has_batch_failed)
             if outputs.is_crowded:
                 await outputs.flush()
             taken = await self._take_within(partial(self._take_records, max_records), timeout_ms)
             records: list[ConsumerRecord] = []
             for partition, found in taken.items():
                 records += map(new_record, map(add, repeat(partition), found))
-            outputs.handlers = 1
+            outputs.handlers, self._has_batch_failed = 1, True
             with batch.block():
                 yield records
             batch.finish()
-            if group is not None:
-                group.committer.end_batch()
-                await self._commit_postponed()
+            self._has_batch_failed = False
+            await self._commit_postponed()
         finally:
             batch.rewind()
             self._batch, outputs.handlers = None, 0

@@ -58,15 +58,17 @@ class Accumulator(Room):
     def is_crowded(self) -> bool:
         return 2 * self.used_bytes > self.max_bytes
 
-    def reserve(self, size_bytes: int, *, extra_buffers: int = 0) -> None:
-        """Reserve `size_bytes` of buffer memory. The caller may overdraw it by `extra_buffers` times its size.
+    def overdraw(self, size_bytes: int) -> None:
+        """Reserve `size_bytes`, although they do not fit."""
+        self.used_bytes += size_bytes
+
+    def reserve(self, size_bytes: int) -> None:
+        """Reserve `size_bytes` of buffer memory.
 
         Raises:
             BufferFullError: the bytes do not fit, or other callers are already waiting; nothing was reserved.
         """
-        if extra_buffers and self.used_bytes + size_bytes <= (1 + extra_buffers) * self.max_bytes:
-            self.used_bytes += size_bytes
-        elif not self.reserve_now(size_bytes):
+        if not self.reserve_now(size_bytes):
             raise BufferFullError(
                 f"{self.used_bytes} of {self.max_bytes} bytes wait to be acknowledged; "
                 "wait for ready() before sending more, or raise buffer_memory"

@@ -32,7 +32,7 @@ from raftkafka.client.producer.partitioner import Partitioner, partition_by_key
 from raftkafka.client.producer.producer_id import Identity
 from raftkafka.client.producer.routing import Routing
 from raftkafka.client.producer.sender import ANSWER_GRACE_S, Sender, SenderSettings
-from raftkafka.client.producer.senders import Senders, current_task_of
+from raftkafka.client.producer.senders import Senders, task_of
 from raftkafka.client.producer.settings import ACKS, check_batching, check_transactional, checked_idempotence
 from raftkafka.client.producer.topic_route import Route
 from raftkafka.client.producer.transaction import Transactional
@@ -163,7 +163,6 @@ class Producer(Transactional):
         if self._running:
             return
         self._loop = asyncio.get_running_loop()
-        self._current_task = current_task_of(self._loop)
         self._earlier_exception = sys.exception()
         self._contact.busy_poll = busy_poll(self._busy_poll_us)
         self._router = Router(
@@ -375,8 +374,8 @@ class Producer(Transactional):
             record = checked_record(key, value, self._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
             delivery = self._send_slowly(topic, partition, record)
         outcome = delivery.outcome
-        if (task := self._current_task()) is not outcome.sender:
-            outcome.sent_by(task, delivery.index, self._senders)
+        if task_of(self._loop) is not outcome.sender:
+            outcome.sent_by(task_of(self._loop), delivery.index, self._senders)
         if (outputs := _watching()) and outcome.outputs is not outputs:
             self._count_among(outputs, outcome)
         return delivery
@@ -384,23 +383,30 @@ class Producer(Transactional):
     def _send_slowly(self, topic: str, partition: int | None, record: RecordFields) -> Delivery[RecordMetadata]:
         size_bytes = estimated_size(record[0], record[1], record[3])
         self._check(topic, partition, size_bytes)
-        outputs = _watching()
-        self._accumulator.reserve(size_bytes, extra_buffers=sum([each.handlers for each in outputs]) if outputs else 0)
-        if outputs and self._accumulator.is_crowded:
-            for each in outputs:
-                each.is_crowded = True
+        self._reserve(size_bytes, _watching())
         delivery: Delivery[RecordMetadata] = LazyDelivery.of(Pending(self._loop))
-        delivery.outcome.sent_by(self._current_task(), 0, self._senders)
+        delivery.outcome.sent_by(task_of(self._loop), 0, self._senders)
         self._routing.take(topic, partition, record, size_bytes, delivery)
         return delivery
+
+    def _reserve(self, size_bytes: int, outputs: tuple[Outputs, ...]) -> None:
+        """A consumer whose `outputs` fill the buffer takes no more records, and its handlers may finish theirs."""
+        accumulator = self._accumulator
+        if accumulator.reserve_now(size_bytes):
+            for each in outputs if accumulator.is_crowded else ():
+                each.is_crowded = True
+        elif any(each.overdraw(size_bytes) for each in outputs):
+            accumulator.overdraw(size_bytes)
+        else:
+            accumulator.reserve(size_bytes)
 
     def _count_among(self, outputs: tuple[Outputs, ...], records: Pending) -> None:
         """The records were sent by the reader of a consumer, whose commits must wait for them."""
         records.belongs_to(outputs)
         for each in outputs:
             each.add(self)
-            if self._transactional_id is not None and self._transactions is not None:
-                each.transactions[self._transactional_id] = self._transactions.outcome
+            if self._transactions is not None and each.on_transaction is not None:
+                each.on_transaction(self._transactions.outcome)
 
     async def send_and_wait(
         self,
@@ -433,7 +439,7 @@ class Producer(Transactional):
         try:
             return await future
         except ApiError as error:
-            self._senders.see(self._current_task(), error, sent_at=sent_at)
+            self._senders.see(task_of(self._loop), error, sent_at=sent_at)
             raise
 
     async def send_batch(
@@ -466,7 +472,7 @@ class Producer(Transactional):
             self._router.track((topic,))
             queue = accumulator.queue(TopicPartition(topic, partition))
         bulk = BulkDelivery(queue.topic_partition, len(values), None if self._transactions else self._losses)
-        bulk.sent_by(self._current_task(), 0, self._senders)
+        bulk.sent_by(task_of(self._loop), 0, self._senders)
         self._count_among(_watching(), bulk)
         step = records_per_chunk(len(values), total_bytes, self._batch_size)
         for first in range(0, len(values), step):

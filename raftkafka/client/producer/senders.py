@@ -11,20 +11,16 @@ import asyncio
 import sys
 from collections import deque
 from collections.abc import Callable
-from functools import partial
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from raftkafka.client.losses import LOSSES_MAX, Loss
 from raftkafka.model.errors import ApiError
 
-
-def current_task_of(loop: asyncio.AbstractEventLoop) -> Callable[[], object]:
-    """A fast `asyncio.current_task`. Python 3.11 has that function only in Python, and its private names cannot change."""
-    look_up = asyncio.current_task
-    if sys.version_info < (3, 12):
-        look_up = vars(asyncio.tasks)["_current_tasks"].get
-    return partial(look_up, loop)
+task_of: Callable[[asyncio.AbstractEventLoop], object] = asyncio.current_task
+"""Called for each record. Python 3.11 has `current_task` only in Python, and its private names cannot change any more."""
+if sys.version_info < (3, 12):
+    task_of = vars(asyncio.tasks)["_current_tasks"].get
 
 
 class Sending(NamedTuple):

@@ -14,11 +14,11 @@ from collections.abc import Awaitable, Callable
 from enum import Enum, auto
 from typing import Final
 
-from raftkafka.client.losses import TransactionOutcome
 from raftkafka.client.producer import errors
 from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.producer_id import Numbering
 from raftkafka.client.producer.transactional_id import NotEnded, TransactionalId
+from raftkafka.client.transaction_outcome import TransactionOutcome
 from raftkafka.client.types import TransactionalWriter
 from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -172,16 +172,18 @@ class Transactions(Numbering):
             await self._complete()
             if not self._is_known:
                 self._phase = _Phase.IDLE
-                self.outcome.decide(is_committed=True)
+                self.outcome.end(is_committed=True)
                 return
+        self.outcome.commit_sent()
         try:
             await self._end(commits=True, patience_s=self._patience_s)
-        except (errors.TransactionAbortedError, errors.FatalProducerError):
-            self.outcome.decide(is_committed=False)
+        except ApiError:
+            if not self._undecided:
+                self.outcome.end(is_committed=False)
             raise
         finally:
             self._phase = _Phase.IDLE
-        self.outcome.decide(is_committed=True)
+        self.outcome.end(is_committed=True)
 
     async def _complete(self) -> None:
         """Wait until everything in the transaction is acknowledged."""
@@ -215,7 +217,7 @@ class Transactions(Numbering):
 
     async def _drop(self) -> None:
         self._phase = _Phase.ENDING
-        self.outcome.decide(is_committed=False)
+        self.outcome.end(is_committed=False)
         self.refusal = self.refusal or errors.TransactionAbortedError(
             ErrorCode.TRANSACTION_ABORTABLE, "the application has aborted the transaction"
         )
@@ -235,6 +237,7 @@ class Transactions(Numbering):
             await self._drop()
         elif self._undecided:
             _log.warning("%s: closed without knowing whether the last transaction is committed", self._id.name)
+            self.outcome.end(is_committed=False)
 
     # Offsets
 

@@ -53,10 +53,11 @@ class Participation:
         settings: GroupSettings,
         random: Random,
         outputs: Outputs,
+        is_at_work: Callable[[], bool],
         client_rack: str = "",
         may_block: bool = False,
     ) -> None:
-        """`may_block` adds a heartbeat thread, for applications that block the event loop."""
+        """`may_block` adds a heartbeat thread, for applications that block the event loop. See also `Committer`."""
         self.attention = False
         self.last_poll = 0.0
         self.waiting = False
@@ -87,7 +88,12 @@ class Participation:
         )
         self._auto = AutoCommit(commits=self.commits, settings=settings, on_due=self._call)
         self.committer = Committer(
-            commits=self.commits, auto=self._auto, fetcher=fetcher, outputs=outputs, on_work=self._call
+            commits=self.commits,
+            auto=self._auto,
+            fetcher=fetcher,
+            outputs=outputs,
+            on_work=self._call,
+            is_at_work=is_at_work,
         )
         self._starts = Starts(fetcher=fetcher, commits=self.commits, timeout_s=settings.api_timeout_s)
         fetcher.resets.on_recreated = self._start_again
@@ -162,7 +168,7 @@ class Participation:
         if membership.fatal is not None:
             raise membership.fatal
         if self._auto.due:
-            self._auto.in_background(self.committer.positions(None if self._may_commit() else ()))
+            self._auto.in_background(self.committer.finished(None if self._may_commit() else ()))
         if isinstance(self._heartbeats, ConsumerHeartbeats):
             await self._follow(self._heartbeats)
             return
@@ -283,7 +289,7 @@ class Participation:
             await self.release(partitions)
         if not lost:
             await self.committer.commit_postponed()
-            await self._auto.now(self.committer.positions(partitions))
+            await self._auto.now(self.committer.finished(partitions))
         self.committer.postponed.remove(partitions)
         listener = self._listener
         try:
@@ -292,6 +298,8 @@ class Participation:
             self._hold([each for each in self._held if each not in set(partitions)])
 
     def _hold(self, partitions: list[TopicPartition]) -> None:
+        for gone in self._fetcher.states.keys() - set(partitions):
+            self._fetcher.states[gone].is_revoked = True
         self._held = partitions
         self._auto.forget()
         self._fetcher.assign(partitions, positioned=True)
@@ -306,7 +314,7 @@ class Participation:
         async with self._in_turn():
             await self._leave("unsubscribed")
             self._subscribed = self.commits.members_only = False
-            self._fetcher.assign(())
+            self._hold([])
 
     async def close(self, commit_limit_s: float) -> None:
         """Like `unsubscribe`, for good."""
@@ -331,7 +339,7 @@ class Participation:
         lost = self._membership.lost or self._membership.fatal is not None
         if not lost:
             await self.committer.commit_postponed(commit_limit_s)
-            await self._auto.now(self.committer.positions(), commit_limit_s)
+            await self._auto.now(self.committer.finished(), commit_limit_s)
         self.committer.postponed.clear()
         try:
             if self._held:

@@ -7,7 +7,7 @@ positions may wait for its turn while a later one overtakes it, so it is checked
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
-from typing import NamedTuple
+from enum import Enum, auto
 
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.losses import Losses
@@ -15,17 +15,21 @@ from raftkafka.client.types import OffsetAndMetadata, TopicPartition
 from raftkafka.model.ids import TopicId
 
 
-class Choice(NamedTuple):
-    """The offset for one partition, with the number of `seeks` and the `position` of its state at that time."""
+class Choice:
+    """The offset that was chosen for one partition, with the number of `seeks` of its state at that time.
 
-    place: OffsetAndMetadata
-    state: PartitionFetch
-    seeks: int
-    position: int
+    The program may commit an offset that the consumer has not reached: `read_offset` is the part that was read, or -1.
+    """
 
-    @classmethod
-    def of(cls, state: PartitionFetch, place: OffsetAndMetadata) -> Choice:
-        return cls(place, state, state.seeks, state.buffered.position)
+    __slots__ = ("place", "read_offset", "seeks", "settled_before", "state")
+
+    def __init__(self, state: PartitionFetch, place: OffsetAndMetadata, read_offset: int) -> None:
+        self.state = state
+        self.place = place
+        self.read_offset = read_offset
+        self.seeks = state.seeks
+        self.settled_before: int | None = None
+        """It is noted when the commit is sent."""
 
     @property
     def is_current(self) -> bool:
@@ -36,23 +40,12 @@ class Choice(NamedTuple):
     def is_finished(self) -> bool:
         return self.is_current and self.state.finished >= self.place.offset
 
-    @property
-    def read_offset(self) -> int:
-        """The program may commit an offset that the consumer has not reached."""
-        return min(self.place.offset, self.position)
-
-    def settle(self, offset: int) -> None:
-        if self.is_current:
-            self.state.settled = offset
-            if self.state.buffered.position < self.read_offset:  # an exception has rewound it since
-                self.state.seek(self.read_offset)
-
 
 class PendingCommit:
     """`are_given`: the program has named the offsets. Otherwise they are positions.
 
     `losses` has the lost outputs of the records before the offsets. `topic_ids` keep the offsets out of a topic that was
-    created again. `on_move` is called if a position may have changed.
+    created again. `on_move` is called if a position changes.
     """
 
     def __init__(
@@ -69,9 +62,8 @@ class PendingCommit:
         """The program commits although it has seen failures of its outputs, so it has dealt with them."""
         self._losses = losses
         self.topic_ids = dict(topic_ids)
-        self._are_given = are_given
+        self.are_given = are_given
         self._on_move = on_move
-        self._settled_before: dict[TopicPartition, int] = {}
 
     def leave_out(self, offsets: Mapping[TopicPartition, int]) -> None:
         """These offsets are committed already."""
@@ -87,29 +79,48 @@ class PendingCommit:
             raise error
 
     def offsets(self) -> dict[TopicPartition, OffsetAndMetadata]:
-        """What to send now."""
-        if not self._are_given:
+        """What to send now. A later commit may have gone further, and so may the next owner of a revoked partition."""
+        if not self.are_given:
             self.choices = {
-                each: choice for each, choice in self.choices.items() if choice.place.offset >= choice.state.settled
+                each: choice
+                for each, choice in self.choices.items()
+                if choice.place.offset >= choice.state.settled and not choice.state.is_revoked
             }
         return {each: choice.place for each, choice in self.choices.items()}
 
     def sent(self) -> None:
         """The coordinator may store the offsets, even if its answer never arrives."""
-        for each, choice in self.choices.items():
-            self._settled_before[each] = choice.state.settled
-            if choice.position >= 0:
-                choice.settle(choice.read_offset)
-        self._on_move()
+        for choice in self.choices.values():
+            if choice.read_offset not in (-1, choice.state.settled):
+                choice.settled_before = choice.state.settled
+                self._settle(choice, choice.read_offset)
 
     def answered(self, refused: Collection[TopicPartition] = ()) -> None:
         """The coordinator has stored all other offsets."""
         for each, choice in self.choices.items():
-            if each not in refused:
-                choice.settle(choice.place.offset)
-            elif choice.is_current and choice.position >= 0:
-                choice.state.settled = self._settled_before[each]
-        self._on_move()
+            if each in refused:
+                if choice.settled_before is not None and choice.state.settled == choice.read_offset:
+                    choice.state.settled = choice.settled_before
+            elif choice.place.offset > choice.read_offset:
+                self._settle(choice, choice.place.offset)
+
+    def _settle(self, choice: Choice, offset: int) -> None:
+        state = choice.state
+        if choice.is_current:
+            state.settled = offset
+            if state.buffered.position < choice.read_offset:  # an exception has rewound it since
+                state.seek(choice.read_offset)
+                self._on_move()
+        elif state.settled < offset <= state.finished:
+            state.settled = offset
+
+
+class _Condition(Enum):
+    """When a postponed offset is committed, if its records are not finished before."""
+
+    NEVER = auto()
+    PROGRAM_GOES_ON = auto()
+    NOW = auto()
 
 
 class Postponed:
@@ -120,32 +131,35 @@ class Postponed:
     """
 
     def __init__(self) -> None:
-        self._choices: dict[TopicPartition, Choice] = {}
-        self._after_errors: set[TopicPartition] = set()
-        self._decided: set[TopicPartition] = set()
+        self._rows: dict[TopicPartition, tuple[Choice, _Condition]] = {}
 
     def __bool__(self) -> bool:
-        return bool(self._choices)
+        return bool(self._rows)
 
     def add(self, choices: Mapping[TopicPartition, Choice], *, after_error: bool) -> None:
-        self.remove(choices)
-        self._choices.update(choices)
-        if after_error:
-            self._after_errors.update(choices)
+        condition = _Condition.PROGRAM_GOES_ON if after_error else _Condition.NEVER
+        self._rows.update((each, (choice, condition)) for each, choice in choices.items())
 
     def remove(self, partitions: Collection[TopicPartition]) -> None:
         for each in partitions:
-            self._choices.pop(each, None)
-        self._after_errors.difference_update(partitions)
-        self._decided.difference_update(partitions)
+            self._rows.pop(each, None)
+
+    def remove_sought(self) -> None:
+        """A commit that follows a seek has the last word."""
+        self.remove([each for each, (choice, _) in self._rows.items() if not choice.is_current])
 
     def clear(self) -> None:
-        self.remove(list(self._choices))
+        self._rows.clear()
 
     def decide(self, *, goes_on: bool) -> None:
         """The work on the records is over. `goes_on`: the program reads again, or ends in good order."""
-        self._decided |= self.due().keys() | (self._after_errors if goes_on else set())
-        self.remove(self._choices.keys() - self._decided)
+        due = self.due()
+        self._rows = {
+            each: (choice, _Condition.NOW)
+            for each, (choice, condition) in self._rows.items()
+            if each in due or (goes_on and condition is _Condition.PROGRAM_GOES_ON)
+        }
 
     def due(self) -> dict[TopicPartition, Choice]:
-        return {each: choice for each, choice in self._choices.items() if each in self._decided or choice.is_finished}
+        rows = self._rows.items()
+        return {each: choice for each, (choice, condition) in rows if condition is _Condition.NOW or choice.is_finished}

@@ -8,7 +8,7 @@ from raftkafka.client.losses import Losses
 
 
 def pending(offsets, *, losses=None, topic_ids=None) -> PendingCommit:
-    choices = {each: Choice.of(PartitionFetch(each), place) for each, place in offsets.items()}
+    choices = {each: Choice(PartitionFetch(each), place, place.offset) for each, place in offsets.items()}
     return PendingCommit(
         choices, are_given=False, losses=losses or Losses(), topic_ids=topic_ids or {}, on_move=lambda: None
     )

@@ -246,3 +246,37 @@ async def test_a_commit_that_waits_while_the_consumer_goes_back_stores_nothing(
         await late
     await consumer.commit()
     assert committed(coordinator) == 1
+
+
+@pytest.mark.parametrize(("then", "offset"), [("seeks and commits", 1), ("seeks to the commit", 3)])
+async def test_a_postponed_commit_keeps_its_place_among_seeks(topic, member_of, coordinator, then, offset):
+    topic(records=5)
+    async with member_of(enable_auto_commit=False) as consumer:
+        consumer.subscribe(["t"])
+        await poll(consumer, 3)
+        try:
+            raise KeyError
+        except KeyError:
+            await consumer.commit()
+        if then == "seeks and commits":
+            consumer.seek(T0, 1)
+            await consumer.commit()
+        else:
+            await consumer.seek_to_committed()
+        assert await poll(consumer, 1) == [offset]
+    assert committed(coordinator) == offset
+
+
+async def test_a_commit_that_waits_during_a_rebalance_leaves_out_what_was_revoked(topic, member_of, coordinator):
+    topic(records=5)
+    async with member_of(enable_auto_commit=False) as consumer:
+        consumer.subscribe(["t"])
+        await poll(consumer, 2)
+        async with consumer._group.commits._one_at_a_time:
+            late = asyncio.create_task(consumer.commit())
+            await until(lambda: consumer._group.commits._one_at_a_time._waiters)
+            coordinator.group().offsets[T0] = (4, "of another member", -1)
+            consumer.enforce_rebalance()
+            assert await poll(consumer) == [4]
+        await late
+    assert committed(coordinator) == 4

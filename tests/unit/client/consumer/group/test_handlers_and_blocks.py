@@ -9,7 +9,7 @@ from random import Random
 
 import pytest
 
-from raftkafka.client import ApiError, BufferFullError, Producer, RecordsLostError, TopicPartition
+from raftkafka.client import ApiError, BufferFullError, Producer, RecordsLostError, TopicPartition, losses
 from tests.unit.client.consumer.group.reading import T0, committed, refuse_outputs, until
 
 T1 = TopicPartition("t", 1)
@@ -222,7 +222,7 @@ async def test_reading_waits_for_room_in_the_producer(cluster, topic, member_of,
     assert (len(out.values()), max(used) <= 2_500) == (30, True)
 
 
-async def test_each_running_handler_may_overdraw_the_buffer_by_its_size(cluster, topic, member_of):
+async def test_each_running_handler_may_overdraw_the_buffer_within_a_limit(cluster, topic, member_of, monkeypatch):
     async def handle(record) -> None:
         running.add(record.partition)
         await until(lambda: len(running) == 3)
@@ -234,6 +234,7 @@ async def test_each_running_handler_may_overdraw_the_buffer_by_its_size(cluster,
                 [producer.send("out", bytes(1_000)) for _ in range(10)]
             consumer.drain()
 
+    monkeypatch.setattr(losses, "OVERDRAFT_BYTES", 5_000)
     topic(partitions=3, records=1)
     cluster.add_topic("out", 1)
     running, sent = set(), set()
@@ -257,3 +258,51 @@ async def test_a_drain_does_not_wait_for_room(cluster, manual):
     await manual.run(handle)
     assert await manual.position(T0) == 1
     await producer.stop(flush=False)
+
+
+async def test_a_new_run_that_waits_for_outputs_can_be_drained(manual, producer):
+    async def handle(record) -> None:
+        producer.send("stuck", b"x").cancel()
+        raise KeyError
+
+    with suppress(KeyError):
+        await manual.run(handle)
+    asyncio.get_running_loop().call_later(0.01, manual.drain)
+    await manual.run(handle)
+    assert await manual.position(T0) == 0
+
+
+async def test_the_failed_outputs_of_a_failed_attempt_do_not_hold_back_its_repetition(
+    cluster, manual, coordinator, producer, read
+):
+    async def handle(record) -> None:
+        futures = [producer.send("out", record.value) for _ in range(2)]
+        await producer.flush()
+        futures[1].cancel()
+        await futures[0]
+
+    refuse_outputs(cluster, coordinator)
+    with pytest.raises(ApiError):
+        await read(manual, handle, 4)
+    cluster.script = coordinator.answer
+    await read(manual, handle, 4)
+    await manual.commit()
+    assert committed(coordinator) == 5
+
+
+async def test_a_seek_that_repeats_a_record_does_not_hide_an_earlier_loss(cluster, manual, coordinator, producer, read):
+    async def handle(record) -> None:
+        seen.append(record.offset)
+        if seen == [0]:
+            producer.send("out", b"x").cancel()
+        elif seen == [0, 1, 2]:
+            manual.seek(T0, 2)
+        elif seen == [0, 1, 2, 2]:
+            await manual.commit()
+
+    seen = []
+    refuse_outputs(cluster, coordinator)
+    with pytest.raises(RecordsLostError):
+        await read(manual, handle, 4)
+    await read(manual, handle, 1)
+    assert seen == [0, 1, 2, 2, 0, 1]
