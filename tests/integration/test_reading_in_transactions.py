@@ -132,11 +132,13 @@ async def test_a_commit_whose_answer_is_late_counts_until_the_producer_gives_up(
     await assert_billed_once(cluster)
 
 
-async def test_the_abort_of_a_transaction_around_run_has_its_records_read_again(cluster, consumer, producer):
+@pytest.mark.parametrize("awaits", [False, True])
+async def test_the_abort_of_a_transaction_around_run_has_its_records_read_again(cluster, consumer, producer, awaits):
     async def handle(order) -> None:
         if order.offset == 3 and failures:
+            consumer.seek(FIRST, 3)
             raise failures.pop()
-        producer.send("bills", order.value)
+        await producer.send_and_wait("bills", order.value) if awaits else producer.send("bills", order.value)
         if order.value == ORDERS[-1]:
             consumer.drain()
 
@@ -156,7 +158,10 @@ async def test_an_abort_that_the_block_catches_skips_its_records(cluster, consum
     assert await consumer.position(FIRST) == 3
 
 
-async def test_no_automatic_commit_passes_the_records_of_an_open_transaction(cluster, producer):
+@pytest.mark.parametrize(("error", "offset"), [(KeyError(), 3), (None, 6)])
+async def test_only_the_commit_of_a_good_end_passes_the_records_of_an_open_transaction(
+    cluster, producer, error, offset
+):
     async def copy_three() -> None:
         async with consumer.batch(30_000, 3) as orders:
             for order in orders:
@@ -168,7 +173,8 @@ async def test_no_automatic_commit_passes_the_records_of_an_open_transaction(clu
             await copy_three()
         await producer.begin_transaction()
         await copy_three()
-    assert (await cluster.committed("billing"))[FIRST] == 3
+        await consumer.__aexit__(error and type(error), error, None)
+    assert (await cluster.committed("billing"))[FIRST] == offset
 
 
 async def test_the_transaction_of_a_handler_leaves_the_partition_of_another_handler_alone(cluster, consumer):
@@ -193,3 +199,56 @@ async def test_the_transaction_of_a_handler_leaves_the_partition_of_another_hand
         await shop.send_and_wait("orders", b"x", partition=1)
         await consumer.run(handle, concurrency=2)
     assert [each.offset for each in (await consumer.committed(consumer.assignment())).values()] == [1, 1]
+
+
+async def test_given_offsets_undo_the_rewind_of_a_failed_block(cluster, consumer, producer):
+    try:
+        async with consumer.batch(30_000) as orders:
+            raise KeyError
+    except KeyError:
+        async with producer.transaction() as transaction:
+            for order in orders:
+                producer.send("bills", order.value)
+            await transaction.send_offsets({FIRST: 3}, consumer)
+    await bill_the_rest(producer, consumer)
+    await assert_billed_once(cluster)
+
+
+async def test_a_transaction_that_is_overtaken_does_not_unsettle_the_later_commit(cluster, consumer, producer):
+    async with consumer.batch(30_000, 1):
+        pass
+    async with producer.transaction() as transaction:
+        await transaction.send_positions(consumer)
+        with suppress(KeyError):
+            async with consumer.batch(30_000, 2):
+                await consumer.commit()
+                await producer.commit_transaction()
+                raise KeyError
+    assert (await consumer.position(FIRST), (await cluster.committed("billing"))[FIRST]) == (3, 3)
+
+
+@pytest.mark.parametrize(("has_sent", "position"), [(True, 0), (False, 1)])
+async def test_an_abort_in_a_handler_rewinds_only_the_other_handlers_that_have_sent_in_it(
+    cluster, consumer, producer, has_sent, position
+):
+    async def handle(order) -> None:
+        if order.partition == 1:
+            await is_open.wait()
+            if has_sent:
+                producer.send("bills", b"of the other handler")
+            is_done.set()
+            return
+        async with producer.transaction() as transaction:
+            await producer.partitions_for("bills")
+            producer.send("bills", order.value)
+            is_open.set()
+            await is_done.wait()
+            consumer.seek(FIRST, order.offset)
+            consumer.drain()
+            await transaction.abort()
+
+    is_open, is_done = asyncio.Event(), asyncio.Event()
+    async with Producer(cluster.bootstrap) as shop:
+        await shop.send_and_wait("orders", b"x", partition=1)
+    await consumer.run(handle, concurrency=2)
+    assert await consumer.position(TopicPartition("orders", 1)) == position

@@ -211,7 +211,7 @@ class Consumer(Reading):
                 settings=self._group_settings,
                 random=self._random,
                 outputs=self._outputs,
-                is_at_work=lambda: bool(self._work().of_caller()),
+                of_caller=lambda: self._work().of_caller(),
                 client_rack=self._client_rack,
                 may_block=self._has_sockets,
             )

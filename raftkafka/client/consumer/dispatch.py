@@ -81,13 +81,8 @@ class Dispatch:
 
     def of_caller(self) -> Collection[PartitionFetch]:
         """The partition of the running handler that calls this, itself or through a task or thread that it starts."""
-        if (record := self._handled.get(None)) is None:
-            return ()
-        return [
-            state
-            for state in self._turns
-            if state.topic_partition == record[:2] and 0 <= state.unfinished <= record.offset
-        ]
+        record = self._handled.get(None)
+        return [state for state in self._turns if record is not None and state.handled is record]
 
     def start_turns(self) -> None:
         if self._outputs.is_crowded:
@@ -161,7 +156,7 @@ class Dispatch:
                 # A task group can leave the task marked as cancelled, so that mark alone proves nothing.
                 if self._is_closed or (task.cancelling() and self._cancellations() > self._cancellations_before):
                     break  # the handler has swallowed the cancellation, and may not have finished
-                state.unfinished = -1
+                state.unfinished, state.handled = -1, None
                 if (now := time()) >= self._slices.ends_at:
                     await self._slices.rest()
                 if record is None or now >= ends_at or outputs.is_crowded or task.cancelling():
@@ -173,6 +168,7 @@ class Dispatch:
             self.fail(error)
         finally:
             watchdog.cancel()
+            state.handled = None
             state.rewind()
 
     def _cancellations(self) -> int:
@@ -181,6 +177,7 @@ class Dispatch:
 
     async def _handle(self, state: PartitionFetch, record: ConsumerRecord) -> None:
         self._handled.set(record)
+        state.handled = record
         if self._threads is None:
             await in_own_context(complete(self._handler(record)))
         else:

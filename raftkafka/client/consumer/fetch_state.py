@@ -23,6 +23,7 @@ class PartitionFetch:
         "failures",
         "fetch_offset",
         "generation",
+        "handled",
         "high_watermark",
         "in_flight",
         "is_revoked",
@@ -34,6 +35,7 @@ class PartitionFetch:
         "preferred",
         "preferred_until",
         "reset_to",
+        "rewound_from",
         "seeks",
         "settled",
         "topic_partition",
@@ -53,6 +55,10 @@ class PartitionFetch:
         """The position before the records that the application may still be working on; -1 if there are none."""
         self.settled = -1
         """The offset of the last commit, or else where reading began. Only a seek goes behind it."""
+        self.rewound_from = -1
+        """The furthest position from which the consumer has gone back by itself since the last seek."""
+        self.handled: object = None
+        """The record whose handler is running."""
         self.is_revoked = False
         """The group may have given the partition to another member."""
         self.seeks = 0
@@ -104,6 +110,7 @@ class PartitionFetch:
         if not (self.settled <= offset and self.settled < self.buffered.position):
             self.settled = -1
         self.seeks += 1
+        self.rewound_from = -1
 
     def seek(self, offset: int) -> None:
         if self.settled < 0:
@@ -119,12 +126,12 @@ class PartitionFetch:
 
     def rewind(self) -> None:
         """Go back before the unfinished records, if there are any."""
-        if self.finished < self.buffered.position:
-            self.seek(self.finished)
+        self.go_back(self.finished)
         self.unfinished = -1
 
     def go_back(self, offset: int) -> None:
         if 0 <= offset < self.buffered.position:
+            self.rewound_from = max(self.rewound_from, self.buffered.position)
             self.seek(offset)
 
     def take(self, take: Callable[[], _Taken]) -> _Taken | None:

@@ -376,6 +376,7 @@ class Producer(Transactional):
         outcome = delivery.outcome
         if task_of(self._loop) is not outcome.sender:
             outcome.sent_by(task_of(self._loop), delivery.index, self._senders)
+            self._join_transaction()
         if (outputs := _watching()) and outcome.outputs is not outputs:
             self._count_among(outputs, outcome)
         return delivery
@@ -387,6 +388,7 @@ class Producer(Transactional):
         delivery: Delivery[RecordMetadata] = LazyDelivery.of(Pending(self._loop))
         delivery.outcome.sent_by(task_of(self._loop), 0, self._senders)
         self._routing.take(topic, partition, record, size_bytes, delivery)
+        self._join_transaction()
         return delivery
 
     def _reserve(self, size_bytes: int, outputs: tuple[Outputs, ...]) -> None:
@@ -405,8 +407,13 @@ class Producer(Transactional):
         records.belongs_to(outputs)
         for each in outputs:
             each.add(self)
-            if self._transactions is not None and each.on_transaction is not None:
-                each.on_transaction(self._transactions.outcome)
+
+    def _join_transaction(self) -> None:
+        """Tell the consumers of the calling handler or block that its records are in the open transaction."""
+        if self._transactions is not None:
+            for each in _watching():
+                if each.on_transaction is not None:
+                    each.on_transaction(self._transactions.outcome)
 
     async def send_and_wait(
         self,
@@ -422,6 +429,8 @@ class Producer(Transactional):
         record = checked_record(key, value, self._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
         size_bytes = estimated_size(record[0], record[1], record[3])
         self._check_running()
+        if self._transactions is not None and self._transactions.is_open:
+            self._join_transaction()
         route, sent_at = self._routes.get(topic), self._senders.now
         future: asyncio.Future[RecordMetadata] = self._loop.create_future()
         if route is None or size_bytes > self._record_bytes_max or not self._accumulator.reserve_now(size_bytes):
@@ -474,6 +483,7 @@ class Producer(Transactional):
         bulk = BulkDelivery(queue.topic_partition, len(values), None if self._transactions else self._losses)
         bulk.sent_by(task_of(self._loop), 0, self._senders)
         self._count_among(_watching(), bulk)
+        self._join_transaction()
         step = records_per_chunk(len(values), total_bytes, self._batch_size)
         for first in range(0, len(values), step):
             for encoded, count in encode_chunk(

@@ -14,13 +14,14 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Sequence
 from contextlib import asynccontextmanager
 from math import inf
 from random import Random
 from uuid import UUID
 
 from raftkafka.client.connection.router import Router
+from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetcher import Fetcher
 from raftkafka.client.consumer.group.auto_commit import AutoCommit
 from raftkafka.client.consumer.group.commits import Commits
@@ -53,7 +54,7 @@ class Participation:
         settings: GroupSettings,
         random: Random,
         outputs: Outputs,
-        is_at_work: Callable[[], bool],
+        of_caller: Callable[[], Collection[PartitionFetch]],
         client_rack: str = "",
         may_block: bool = False,
     ) -> None:
@@ -93,7 +94,7 @@ class Participation:
             fetcher=fetcher,
             outputs=outputs,
             on_work=self._call,
-            is_at_work=is_at_work,
+            of_caller=of_caller,
         )
         self._starts = Starts(fetcher=fetcher, commits=self.commits, timeout_s=settings.api_timeout_s)
         fetcher.resets.on_recreated = self._start_again

@@ -27,7 +27,7 @@ _log = logging.getLogger("raftkafka.client")
 class Committer:
     """`on_work` is called if the next read has something to commit or to raise.
 
-    `is_at_work` says whether its caller is a running handler or an open block.
+    `of_caller` gives the partitions of the running handler or open block that calls it.
     """
 
     def __init__(
@@ -38,7 +38,7 @@ class Committer:
         fetcher: Fetcher,
         outputs: Outputs,
         on_work: Callable[[], None],
-        is_at_work: Callable[[], bool],
+        of_caller: Callable[[], Collection[PartitionFetch]],
     ) -> None:
         self.postponed = Postponed()
         self._commits = commits
@@ -46,7 +46,7 @@ class Committer:
         self._fetcher = fetcher
         self._outputs = outputs
         self._on_work = on_work
-        self._transactions = OpenTransactions(fetcher, is_at_work)
+        self._transactions = OpenTransactions(fetcher, of_caller)
         self._thread = get_ident()
         self._is_polled = True
         """The last read was not a `run` or a `batch`."""
@@ -59,7 +59,8 @@ class Committer:
     def finished(self, partitions: Iterable[TopicPartition] | None = None) -> PendingCommit:
         """What an automatic commit may store for these partitions, or for all."""
         pending = self.positions((), partitions)
-        self._transactions.hold_back(pending.choices.values())
+        if not self._has_ended_well:  # no later commit would follow the transaction
+            self._transactions.hold_back(pending.choices.values())
         return pending
 
     def positions(
@@ -82,11 +83,11 @@ class Committer:
         return self._pending(choices)
 
     def given(self, offsets: Offsets) -> PendingCommit:
-        """The partitions need not be assigned."""
+        """The partitions need not be assigned. Records that were rewound are not read again if the offsets cover them."""
         choices = {}
         for each, place in offsets.items():
             state = self._fetcher.states.get(each) or PartitionFetch(each)
-            choices[each] = Choice(state, place, min(place.offset, state.buffered.position))
+            choices[each] = Choice(state, place, min(place.offset, max(state.buffered.position, state.rewound_from)))
         return self._pending(choices, are_given=True)
 
     def _pending(self, choices: Mapping[TopicPartition, Choice], *, are_given: bool = False) -> PendingCommit:

@@ -91,7 +91,8 @@ class PendingCommit:
     def sent(self) -> None:
         """The coordinator may store the offsets, even if its answer never arrives."""
         for choice in self.choices.values():
-            if choice.read_offset not in (-1, choice.state.settled):
+            # Another commit may overtake that of a transaction while it is open.
+            if choice.read_offset > choice.state.settled or (self.are_given and choice.read_offset >= 0):
                 choice.settled_before = choice.state.settled
                 self._settle(choice, choice.read_offset)
 
