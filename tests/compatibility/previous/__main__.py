@@ -53,7 +53,8 @@ def _run(tree: Path, files: Sequence[str], elsewhere: set[str]) -> list[str]:
         return ["no file is selected"]
     saved = tree.parent / "outcomes.json"
     command = [sys.executable, "-m", "pytest", "-c", PYTEST_SETTINGS, "-p", PLUGIN, f"--outcomes={saved}"]
-    command += ["--continue-on-collection-errors", "--tb=short", f"--timeout={_TIMEOUT_S}"]
+    # The other styles parse the source, which crashes early releases of Python 3.11 if a collection logs a traceback.
+    command += ["--continue-on-collection-errors", "--tb=native", f"--timeout={_TIMEOUT_S}"]
     command += [f"--deselect={_FOR_CONTRIBUTORS}", *files]
     code = subprocess.run(command, cwd=tree, env=environment_of(tree), check=False).returncode
     if code not in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED) or not saved.exists():
