@@ -149,10 +149,11 @@ class Dispatch:
         try:
             if (call := self._calls.get(state.topic_partition)) is not None and not call.done():
                 await asyncio.wait([asyncio.wrap_future(call)])
+            take_record = state.buffered.take_record
             while not (self.is_draining or state.paused or state.topic_partition in self._leaving):
                 state.unfinished = state.buffered.position
-                if (record := state.take(state.buffered.take_record)) is not None:
-                    await self._handle(state, new_record(state.topic_partition + record))
+                if (record := state.take(take_record)) is not None:
+                    await in_own_context(complete(self._call(state, new_record(state.topic_partition + record))))
                 # A task group can leave the task marked as cancelled, so that mark alone proves nothing.
                 if self._is_closed or (task.cancelling() and self._cancellations() > self._cancellations_before):
                     break  # the handler has swallowed the cancellation, and may not have finished
@@ -175,14 +176,14 @@ class Dispatch:
         """How often the task in `run` is being cancelled."""
         return 0 if self._owner is None else self._owner.cancelling()
 
-    async def _handle(self, state: PartitionFetch, record: ConsumerRecord) -> None:
+    def _call(self, state: PartitionFetch, record: ConsumerRecord) -> object:
+        """Returns what must be awaited."""
         self._handled.set(record)
         state.handled = record
         if self._threads is None:
-            await in_own_context(complete(self._handler(record)))
-        else:
-            call = self._calls[state.topic_partition] = self._threads.submit(self._handler, record)
-            await in_own_context(complete(asyncio.wrap_future(call)))
+            return self._handler(record)
+        call = self._calls[state.topic_partition] = self._threads.submit(self._handler, record)
+        return asyncio.wrap_future(call)
 
     def fail(self, error: BaseException, cause: BaseException | None = None) -> None:
         if cause is not None:

@@ -106,5 +106,5 @@ class BulkDelivery(Outcome):
     def _has_unused_futures(self, used: int, count: int) -> bool:
         return not used
 
-    def _metadata(self, index: int) -> BatchMetadata:
+    def metadata(self, index: int) -> BatchMetadata:
         return BatchMetadata(*self._topic_partition, self._base_offset, self._last_offset, self._count)

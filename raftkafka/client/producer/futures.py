@@ -102,7 +102,7 @@ class Outcome(Pending):
         if not self._done:
             self.futures[index] = future
         elif self._error is None:
-            future.set_result(self._metadata(index))
+            future.set_result(self.metadata(index))
         else:
             if self._unseen is not None:
                 self._unseen.exception()  # mark the exception as retrieved
@@ -138,7 +138,7 @@ class Outcome(Pending):
         # Resolve in send order, regardless of the order of first use.
         for index in sorted(futures) if len(futures) > 1 else futures:
             if not futures[index].done():
-                futures[index].set_result(self._metadata(index))
+                futures[index].set_result(self.metadata(index))
 
     def fail(self, error: Exception, count: int, losses: Losses | None) -> None:
         """Fail `count` records, and add them to `losses` unless a future passes the error to the program.
@@ -181,7 +181,7 @@ class Outcome(Pending):
     def _has_unused_futures(self, used: int, count: int) -> bool:
         return used < count
 
-    def _metadata(self, index: int) -> RecordMetadata | BatchMetadata:
+    def metadata(self, index: int) -> RecordMetadata | BatchMetadata:
         base = self._base_offset
         time_ms = self._log_append_time_ms
         topic, partition = self._topic_partition

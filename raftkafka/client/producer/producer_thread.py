@@ -23,7 +23,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from raftkafka.client.losses import Outputs
-from raftkafka.client.producer.futures import Delivery, Pending
+from raftkafka.client.producer.futures import Delivery, Outcome, Pending
 from raftkafka.client.producer.log_relay import LogRelay, Subject
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.producer.receipt import Receipt
@@ -273,8 +273,8 @@ class ProducerThread:
         await sleep(0)  # the callbacks of the last records
 
     def _pass_on(self) -> None:
-        records, send = self._records, self._producer.send
-        batches: dict[Pending, list[tuple[_Record, asyncio.Future[RecordMetadata]]]] = {}
+        records, send = self._records, cast("Callable[..., Delivery[RecordMetadata]]", self._producer.send)
+        batches: dict[Pending, list[tuple[_Record, Delivery[RecordMetadata]]]] = {}
         for _ in range(len(records)):
             record = records.popleft()
             key, value, timestamp_ms, headers = record.fields
@@ -285,19 +285,22 @@ class ProducerThread:
             except Exception as error:  # noqa: BLE001 - of a custom partitioner; the receipt passes it on
                 self._settle(record, error)
             else:
-                outcome = cast("Delivery[RecordMetadata]", sent).outcome
-                if (batch := batches.get(outcome)) is None:
-                    batch = batches[outcome] = []
+                if (batch := batches.get(sent.outcome)) is None:
+                    batch = batches[sent.outcome] = []
                     sent.add_done_callback(partial(self._sent, batch))
                 batch.append((record, sent))
         if self._records:
             self._loop.call_soon(self._pass_on)
 
-    def _sent(self, batch: list[tuple[_Record, asyncio.Future[RecordMetadata]]], _: object) -> None:
-        """The futures of a batch are resolved together."""
-        for record, sent in batch:
-            error = sent.exception()
-            self._settle(record, error if isinstance(error, Exception) else sent.result())
+    def _sent(self, batch: list[tuple[_Record, Delivery[RecordMetadata]]], first: Delivery[RecordMetadata]) -> None:
+        """The records of a batch succeed together. Asking each future would take a tenth of a record's time."""
+        if first.exception() is None:
+            outcome = cast("Outcome", first.outcome)
+            for record, sent in batch:
+                self._settle(record, cast("RecordMetadata", outcome.metadata(sent.index)))
+        else:
+            for record, sent in batch:
+                self._settle(record, cast("Exception", sent.exception()))
 
     def _settle(self, record: _Record, outcome: RecordMetadata | Exception) -> None:
         self._settled_bytes += record.size_bytes
