@@ -20,7 +20,17 @@ class Kind(Enum):
 Excuses = Mapping[str, tuple[Kind, str]]
 """A key is a file, a test, or a test with its parameters. Everything that it covers must fail."""
 
-EXCUSES: Final[Excuses] = {}
+EXCUSES: Final[Excuses] = {
+    "tests/integration/test_worker_defaults.py::test_a_short_outage_gives_up_no_job": (
+        Kind.CORRECTED,
+        "a test cluster retries at once again, as the tests of 0.4.0 expect",
+    ),
+    "tests/unit/cli/test_unanswered.py": (Kind.INTERNALS, "its scaffolding imports from a test of internals"),
+    "tests/unit/client/producer/test_ending.py::test_a_record_that_is_awaited_does_not_excuse_its_neighbor": (
+        Kind.CORRECTED,
+        "a failure that the sending task has seen is logged, and not raised again",
+    ),
+}
 
 
 def complaints(has_failed: Mapping[str, bool], excuses: Excuses, *, elsewhere: Collection[str]) -> Iterator[str]:

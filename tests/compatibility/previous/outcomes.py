@@ -1,6 +1,8 @@
 """A pytest plugin that records which tests fail. It runs among the old tests, so it imports none of today's."""
 
+import gc
 import json
+import sys
 from pathlib import Path
 
 import pytest
@@ -12,6 +14,14 @@ _has_failed: dict[str, bool] = {}
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--outcomes", type=Path, help="the JSON file to write")
+
+
+def pytest_runtest_setup() -> None:
+    """A failed test may leave futures whose errors asyncio would log during a later test."""
+    if any(_has_failed.values()):
+        for name in ("last_type", "last_value", "last_traceback", "last_exc"):
+            vars(sys).pop(name, None)
+        gc.collect()
 
 
 def pytest_collectreport(report: pytest.CollectReport) -> None:
