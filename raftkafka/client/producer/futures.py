@@ -12,10 +12,10 @@ from bisect import bisect_right
 from collections.abc import Callable, Generator, Sequence
 from contextvars import Context
 from operator import itemgetter
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self, TypeVar, cast
 
 from raftkafka.client.losses import Loss, Losses, Outputs
-from raftkafka.client.producer.senders import Senders, Sending
+from raftkafka.client.producer.senders import Sending
 from raftkafka.client.types import UNKNOWN_OFFSET, BatchMetadata, RecordMetadata, TopicPartition
 from raftkafka.record.layout import RecordFields
 
@@ -25,23 +25,13 @@ _Metadata = TypeVar("_Metadata")
 
 
 class Pending:
-    """What the future of a record refers to until the record is in a batch.
+    """What the future of a record refers to. `outputs` are those that it belongs to, and `sender` is a task."""
 
-    `outputs` are those that it belongs to. `sender` is the task of the last of the `sendings`.
-    """
+    __slots__ = ("loop", "outputs", "sender")
 
-    __slots__ = ("loop", "outputs", "sender", "sendings")
-
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
-        self.loop = loop
-        self.outputs: tuple[Outputs, ...] = ()
-        self.sender: object = _NO_SENDER
-        self.sendings: list[Sending] = []
-
-    def sent_by(self, task: object, index: int, senders: Senders) -> None:
-        """The records from `index` on come from `task`."""
-        self.sender = task
-        self.sendings.append(tuple.__new__(Sending, (index, task, senders.now, senders)))
+    loop: asyncio.AbstractEventLoop
+    outputs: tuple[Outputs, ...]
+    sender: object
 
     def join(self, index: int, future: asyncio.Future[Any]) -> None:
         """Called when the future is initialized."""
@@ -53,8 +43,23 @@ class Pending:
         self.outputs = tuple(dict.fromkeys(self.outputs + outputs)) if self.outputs else outputs
 
 
+class Unbatched(Pending):
+    """One record that is not in a batch yet."""
+
+    __slots__ = ("sending",)
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, sending: Sending) -> None:
+        self.loop = loop
+        self.outputs = ()
+        self.sender = sending.task
+        self.sending = sending
+
+
 class Outcome(Pending):
-    """The result of one batch. `futures` holds the initialized futures by record index."""
+    """The result of one batch. `futures` holds the initialized futures by record index.
+
+    `sendings` has the runs of records from one task, each with its first index. `sender` is that of the last.
+    """
 
     __slots__ = (
         "_base_offset",
@@ -66,13 +71,14 @@ class Outcome(Pending):
         "_topic_partition",
         "_unseen",
         "futures",
+        "sendings",
     )
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
         self.outputs = ()
         self.sender = _NO_SENDER
-        self.sendings = []
+        self.sendings: list[tuple[int, Sending]] = []
         self.futures: dict[int, asyncio.Future[Any]] = {}
         self._topic_partition = _NOWHERE
         self._done = False
@@ -83,15 +89,19 @@ class Outcome(Pending):
         self._losses_by_sending: Sequence[Loss] = ()
         self._unseen: asyncio.Future[None] | None = None
 
+    def sent_by(self, sending: Sending, index: int) -> None:
+        """The records from `index` on belong to `sending`."""
+        self.sender = sending.task
+        self.sendings.append((index, sending))
+
     def adopt(self, index: int, future: asyncio.Future[Any]) -> None:
         """Make `future` that of the record at `index`."""
         if isinstance(future, Delivery):
-            if future.outcome.outputs:
-                self.belongs_to(future.outcome.outputs)
-            for sending in future.outcome.sendings:
-                if sending.task is not self.sender:
-                    self.sender = sending.task
-                    self.sendings.append(sending._replace(first=index))
+            waiting = future.outcome
+            if waiting.outputs:
+                self.belongs_to(waiting.outputs)
+            if waiting.sender is not self.sender:
+                self.sent_by(cast("Unbatched", waiting).sending, index)
             future.outcome, future.index = self, index
             if isinstance(future, LazyDelivery):
                 return
@@ -111,7 +121,7 @@ class Outcome(Pending):
     def use(self, index: int) -> None:
         if self._losses_by_sending:
             at = bisect_right(self.sendings, index, key=itemgetter(0)) - 1
-            sending, loss = self.sendings[at], self._losses_by_sending[at]
+            (_, sending), loss = self.sendings[at], self._losses_by_sending[at]
             if not loss.handled:
                 sending.senders.see(sending.task, loss.error, sent_at=sending.sent_at)
             loss.handled.add(index)
@@ -164,12 +174,12 @@ class Outcome(Pending):
             self._unseen.set_exception(error)
         # The caller of `send_and_wait` gets either the error or its own cancellation.
         awaited = {index for index, each in futures.items() if not isinstance(each, Delivery)}
-        ends = [*[each.first for each in self.sendings], count][1:]
+        ends = [*[first for first, _ in self.sendings], count][1:]
         self._losses_by_sending = [
-            Loss(error, len(set(range(sending.first, end)) - awaited))
-            for sending, end in zip(self.sendings, ends, strict=True)
+            Loss(error, len(set(range(first, end)) - awaited))
+            for (first, _), end in zip(self.sendings, ends, strict=True)
         ]
-        for sending, loss in zip(self.sendings, self._losses_by_sending, strict=True):
+        for (_, sending), loss in zip(self.sendings, self._losses_by_sending, strict=True):
             sending.senders.lose(sending, loss)
         for index in told:
             self.use(index)

@@ -15,7 +15,7 @@ from collections.abc import Callable, Sequence
 from random import Random
 from threading import get_ident
 from types import TracebackType
-from typing import TYPE_CHECKING, Final, Self, Unpack
+from typing import TYPE_CHECKING, Final, Self, Unpack, cast
 
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
 from raftkafka.client.connection.busy_polling import BUSY_POLL_US, busy_poll, checked_busy_poll
@@ -27,7 +27,7 @@ from raftkafka.client.losses import WATCHING, Losses, Outputs
 from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.bulk import BulkDelivery, encode_chunk, records_per_chunk
 from raftkafka.client.producer.ending import flush_to_end
-from raftkafka.client.producer.futures import Delivery, LazyDelivery, Pending
+from raftkafka.client.producer.futures import Delivery, LazyDelivery, Outcome, Pending, Unbatched
 from raftkafka.client.producer.partitioner import Partitioner, partition_by_key
 from raftkafka.client.producer.producer_id import Identity
 from raftkafka.client.producer.routing import Routing
@@ -85,6 +85,9 @@ class Producer(Transactional):
     A `transactional_id` identifies the producer across restarts. With one, records can be sent only inside a
     transaction. The brokers abort a transaction that exceeds `transaction_timeout_ms` and fence its producer.
     """
+
+    __slots__ = ("_loop", "_routes", "_thread")
+    """`send` reads these for each record, and a slot is faster than the dict that has the other attributes."""
 
     def __init__(
         self,
@@ -255,6 +258,7 @@ class Producer(Transactional):
         self._refuse_records()
         self._awaiting_metadata.stop()
         self._sender.stop()
+        self._senders.close()
         if self._identity is not None:
             await self._identity.stop()
         await self._router.stop()
@@ -375,7 +379,7 @@ class Producer(Transactional):
             delivery = self._send_slowly(topic, partition, record)
         outcome = delivery.outcome
         if task_of(self._loop) is not outcome.sender:
-            outcome.sent_by(task_of(self._loop), delivery.index, self._senders)
+            cast("Outcome", outcome).sent_by(self._senders.sending(task_of(self._loop)), delivery.index)
             self._join_transaction()
         if (outputs := _watching()) and outcome.outputs is not outputs:
             self._count_among(outputs, outcome)
@@ -384,14 +388,17 @@ class Producer(Transactional):
     def _send_slowly(self, topic: str, partition: int | None, record: RecordFields) -> Delivery[RecordMetadata]:
         size_bytes = estimated_size(record[0], record[1], record[3])
         self._check(topic, partition, size_bytes)
-        self._reserve(size_bytes, _watching())
-        delivery: Delivery[RecordMetadata] = LazyDelivery.of(Pending(self._loop))
-        delivery.outcome.sent_by(task_of(self._loop), 0, self._senders)
+        if outputs := _watching():
+            self._reserve_for(outputs, size_bytes)
+            self._join_transaction()
+        else:
+            self._accumulator.reserve(size_bytes)
+        loop = self._loop
+        delivery: Delivery[RecordMetadata] = LazyDelivery.of(Unbatched(loop, self._senders.sending(task_of(loop))))
         self._routing.take(topic, partition, record, size_bytes, delivery)
-        self._join_transaction()
         return delivery
 
-    def _reserve(self, size_bytes: int, outputs: tuple[Outputs, ...]) -> None:
+    def _reserve_for(self, outputs: tuple[Outputs, ...], size_bytes: int) -> None:
         """A consumer whose `outputs` fill the buffer takes no more records, and its handlers may finish theirs."""
         accumulator = self._accumulator
         if accumulator.reserve_now(size_bytes):
@@ -481,7 +488,7 @@ class Producer(Transactional):
             self._router.track((topic,))
             queue = accumulator.queue(TopicPartition(topic, partition))
         bulk = BulkDelivery(queue.topic_partition, len(values), None if self._transactions else self._losses)
-        bulk.sent_by(task_of(self._loop), 0, self._senders)
+        bulk.sent_by(self._senders.sending(task_of(self._loop)), 0)
         self._count_among(_watching(), bulk)
         self._join_transaction()
         step = records_per_chunk(len(values), total_bytes, self._batch_size)

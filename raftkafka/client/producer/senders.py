@@ -24,9 +24,8 @@ if sys.version_info < (3, 12):
 
 
 class Sending(NamedTuple):
-    """The consecutive records of a batch that one task has sent, from index `first` on. Code outside a task has None."""
+    """Records that one task has sent at one time of the logical clock. Code outside a task has None."""
 
-    first: int
     task: object
     sent_at: int
     senders: Senders
@@ -49,6 +48,16 @@ class Senders:
     def __init__(self) -> None:
         self.now = 0
         self._failures: WeakKeyDictionary[object, _Failures] = WeakKeyDictionary()
+        self._last: Sending | None = None
+
+    def sending(self, task: object) -> Sending:
+        last = self._last
+        if last is None or last.task is not task or last.sent_at != self.now:
+            last = self._last = tuple.__new__(Sending, (task, self.now, self))
+        return last
+
+    def close(self) -> None:
+        self._last = None
 
     def lose(self, sending: Sending, loss: Loss) -> None:
         """The records have failed."""
