@@ -385,6 +385,14 @@ class Producer(Transactional):
             self._count_among(outputs, outcome)
         return delivery
 
+    def _send_checked(self, topic: str, partition: int | None, record: RecordFields) -> Delivery[RecordMetadata]:
+        """`send` for a `BlockingProducer`, whose caller has checked the record."""
+        if topic not in self._routes:
+            return self._send_slowly(topic, partition, record)
+        key, value, timestamp_ms, headers = record
+        sent = self.send(topic, value, key=key, partition=partition, timestamp_ms=timestamp_ms, headers=headers)
+        return cast("Delivery[RecordMetadata]", sent)
+
     def _send_slowly(self, topic: str, partition: int | None, record: RecordFields) -> Delivery[RecordMetadata]:
         size_bytes = estimated_size(record[0], record[1], record[3])
         self._check(topic, partition, size_bytes)

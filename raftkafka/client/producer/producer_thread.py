@@ -23,7 +23,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from raftkafka.client.losses import Outputs
-from raftkafka.client.producer.futures import Delivery, Outcome, Pending
+from raftkafka.client.producer.futures import Delivery, Outcome, Pending, Unbatched
 from raftkafka.client.producer.log_relay import LogRelay, Subject
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.producer.receipt import Receipt
@@ -273,22 +273,22 @@ class ProducerThread:
         await sleep(0)  # the callbacks of the last records
 
     def _pass_on(self) -> None:
-        records, send = self._records, cast("Callable[..., Delivery[RecordMetadata]]", self._producer.send)
+        records, send = self._records, self._producer._send_checked
         batches: dict[Pending, list[tuple[_Record, Delivery[RecordMetadata]]]] = {}
         for _ in range(len(records)):
             record = records.popleft()
-            key, value, timestamp_ms, headers = record.fields
             try:
-                sent = send(
-                    record.topic, value, key=key, partition=record.partition, timestamp_ms=timestamp_ms, headers=headers
-                )
+                sent = send(record.topic, record.partition, record.fields)
             except Exception as error:  # noqa: BLE001 - of a custom partitioner; the receipt passes it on
                 self._settle(record, error)
-            else:
-                if (batch := batches.get(sent.outcome)) is None:
-                    batch = batches[sent.outcome] = []
-                    sent.add_done_callback(partial(self._sent, batch))
+                continue
+            if (batch := batches.get(sent.outcome)) is not None:
                 batch.append((record, sent))
+            elif isinstance(sent.outcome, Unbatched):
+                sent.add_done_callback(partial(self._sent_one, record))
+            else:
+                batch = batches[sent.outcome] = [(record, sent)]
+                sent.add_done_callback(partial(self._sent, batch))
         if self._records:
             self._loop.call_soon(self._pass_on)
 
@@ -300,7 +300,11 @@ class ProducerThread:
                 self._settle(record, cast("RecordMetadata", outcome.metadata(sent.index)))
         else:
             for record, sent in batch:
-                self._settle(record, cast("Exception", sent.exception()))
+                self._sent_one(record, sent)
+
+    def _sent_one(self, record: _Record, sent: asyncio.Future[RecordMetadata]) -> None:
+        error = sent.exception()
+        self._settle(record, error if isinstance(error, Exception) else sent.result())
 
     def _settle(self, record: _Record, outcome: RecordMetadata | Exception) -> None:
         self._settled_bytes += record.size_bytes
