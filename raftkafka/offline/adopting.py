@@ -8,7 +8,8 @@ are skipped.
 
 Invariants: a log with records is never modified; the new log is installed completely or not at all, after its records
 have been read back and compared with Kafka's; damaged or incomplete sources are refused; if the cleanup settings of a
-topic would delete its records (`cleanup_losses`), no log is adopted.
+topic would delete its records (`cleanup_losses`), no log is adopted. The log is marked as imported, so that no empty
+replica replaces it (`broker.replication.imports`).
 """
 
 from __future__ import annotations
@@ -46,6 +47,7 @@ from raftkafka.storage.directory.folders import with_suffix
 from raftkafka.storage.directory.log_directory import PARTITION_METADATA_FILE
 from raftkafka.storage.directory.opening import open_state
 from raftkafka.storage.directory.state import LogState
+from raftkafka.storage.saved_log import IMPORTED_SUFFIX
 from raftkafka.storage.segment.segment import base_offsets, file_name
 
 _REPLACED: Final = ".replaced"
@@ -60,7 +62,7 @@ class Adopted:
 
     `path` is None if nothing was adopted, and `left_out` gives the reason. `records` includes transactional records, of
     which `aborted_records` were aborted and `open_records` are in open transactions. `hanging` has the first offsets of
-    transactions that were already hanging in Kafka.
+    transactions that were already hanging in Kafka. `other_replicas` are the other nodes that have the partition.
     """
 
     partition: str
@@ -73,6 +75,7 @@ class Adopted:
     open_records: int = 0
     hanging: tuple[int, ...] = ()
     left_out: str = ""
+    other_replicas: tuple[int, ...] = ()
 
 
 @frozen
@@ -140,7 +143,7 @@ class _Node:
         self.disk = disk
         self.settings = settings
         self._sources = sources
-        self._others = OtherReplicas(settings.node_id, lambda: self.image)
+        self.others = OtherReplicas(settings.node_id, lambda: self.image)
 
     @cached_property
     def unfinished(self) -> UnfinishedTransactions:
@@ -187,18 +190,15 @@ class _Node:
         return refused
 
     def check_others(self, log: KafkaLog) -> None:
-        """Refuse a log that would be truncated to match an empty replica, or whose transactions would end in empty
-        logs.
-        """
-        if running := self._others.running(log.topic, log.partition):
+        """Refuse a log whose partition may be taking writes, or whose transactions would end in empty logs."""
+        if running := self.others.running(log.topic, log.partition):
             raise StartupError(
-                f"{log.name} also has replicas on the running nodes {_listed(running)}. An empty replica would lead and "
-                "truncate this log. Create the topic with one replica and add the others later, or stop these nodes and adopt "
-                "the log on each of them"
+                f"{log.name} also has replicas on the running nodes {_listed(running)}. They may be taking other "
+                "records for the same offsets. Stop these nodes, or create the topic with one replica and add the others later"
             )
         for transaction in unfinished(log) if log.topic == TRANSACTIONS_TOPIC else ():
             for place in sorted(transaction.partitions):
-                if running := self._others.running(*place):
+                if running := self.others.running(*place):
                     raise StartupError(
                         f"{log.name}: {transaction.transactional_id!r} has a transaction that is still open in {place[0]}-{place[1]}, and nodes "
                         f"{_listed(running)} with that partition are running: it would end before its records are there. Stop all nodes, take the logs "
@@ -234,6 +234,7 @@ async def _adopt(node: _Node, source: str) -> Adopted:
         kept = KeptBatches(log, node.unfinished)
         records = CoordinatorRecords(log, node.partitions(log.topic))
         written = await _written(disk, kept, records, making, index_interval_bytes=settings.log.index_interval_bytes)
+        disk.write_atomic(f"{making}/{file_name(kept.end_offset, IMPORTED_SUFFIX)}", b"")
         await _reset_state(disk, directory, log)
         _put_in_place(disk, making, target)
     except BaseException:
@@ -249,6 +250,7 @@ async def _adopt(node: _Node, source: str) -> Adopted:
         aborted_records=kept.aborted_records,
         open_records=kept.open_records,
         hanging=tuple(kept.hanging.values()),
+        other_replicas=tuple(node.others.nodes(log.topic, log.partition)),
     )
 
 

@@ -1,7 +1,6 @@
 """Checks, from a stopped node, whether other replicas of a partition are running.
 
-Layer 5. A running empty replica leads the partition, so the log that the stopped node adopts would be truncated to
-match it.
+Layer 5. A running replica leads the partition, and may take records for the offsets that the stopped node imports.
 """
 
 from __future__ import annotations
@@ -9,6 +8,7 @@ from __future__ import annotations
 import socket
 from collections.abc import Callable
 from contextlib import suppress
+from functools import cache
 from typing import Final
 
 from raftkafka.metadata.image import Image
@@ -22,21 +22,23 @@ class OtherReplicas:
 
     def __init__(self, node_id: NodeId, image: Callable[[], Image]) -> None:
         self._node_id = node_id
-        self._read = image
-        self._image: Image | None = None
+        self._read = cache(image)
         self._up: dict[NodeId, bool] = {}
 
-    def running(self, topic: str, partition: int) -> list[NodeId]:
-        """Return the other reachable nodes with a replica of this partition, in ascending order."""
-        image = self._image = self._image or self._read()
-        known = image.topic_by_name(topic)
+    def nodes(self, topic: str, partition: int) -> list[NodeId]:
+        """Return the other nodes with a replica of this partition, in ascending order."""
+        known = self._read().topic_by_name(topic)
         state = None if known is None else known.partition(partition)
         replicas = () if state is None else state.replicas
-        return sorted([each for each in replicas if each != self._node_id and self._is_up(image, each)])
+        return sorted([each for each in replicas if each != self._node_id])
 
-    def _is_up(self, image: Image, node_id: NodeId) -> bool:
+    def running(self, topic: str, partition: int) -> list[NodeId]:
+        """Return those of `nodes` that are reachable."""
+        return [each for each in self.nodes(topic, partition) if self._is_up(each)]
+
+    def _is_up(self, node_id: NodeId) -> bool:
         if node_id not in self._up:
-            broker = image.brokers.get(node_id)
+            broker = self._read().brokers.get(node_id)
             self._up[node_id] = broker is not None and any(_answers(each.host, each.port) for each in broker.listeners)
         return self._up[node_id]
 

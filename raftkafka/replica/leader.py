@@ -61,6 +61,7 @@ class LeaderState:
         "_in_sync",
         "_lag_time_max_s",
         "_min_insync_replicas",
+        "_offer",
         "_state",
         "elr",
         "epoch_start_offset",
@@ -100,6 +101,7 @@ class LeaderState:
         self.epoch_start_offset = epoch_start_offset
         self._state = state
         self._elr_kept_in: PartitionEpoch | None = None
+        self._offer: IsrMember | None = None
         self._min_insync_replicas = min_insync_replicas
         self._lag_time_max_s = lag_time_max_s
         # ISR members get one lag interval to find the new leader. The progress of other replicas is unknown.
@@ -207,14 +209,24 @@ class LeaderState:
 
     # ISR
 
+    def on_offer(self, node_id: NodeId, broker_epoch: BrokerEpoch) -> None:
+        """A follower has an imported log. While this log is empty, the next proposal hands the partition over to it.
+
+        Nothing is committed meanwhile, because the watermark waits for that follower (I5).
+        """
+        self._offer = IsrMember(node_id=node_id, broker_epoch=broker_epoch)
+
     def isr_proposal(self, now: float, is_eligible: Callable[[NodeId], bool]) -> tuple[IsrMember, ...] | None:
         """The ISR to propose to the controller, or None if no change is needed or a proposal is pending.
 
-        `is_eligible` says whether a broker may join (registered, unfenced, not shutting down). The leader is always a
-        member. The leader and members that have not fetched yet get broker epoch -1, which means the registered epoch.
+        `is_eligible` says whether a broker may join (registered, unfenced, not shutting down). The leader is a member,
+        except after `on_offer`. The leader and members that have not fetched yet get broker epoch -1, which means the
+        registered epoch.
         """
         if self.proposed_isr is not None:
             return None
+        if (offer := self._offer) is not None and self._state.log_end_offset == 0 and is_eligible(offer.node_id):
+            return (offer,)
         target = [each for each in self.replicas if self._belongs(each, now, is_eligible)]
         if len(target) == len(self.isr) and set(target) == set(self.isr) and not self.must_confirm_isr:
             return None
@@ -223,6 +235,7 @@ class LeaderState:
     def on_isr_proposed(self, isr: Iterable[IsrMember]) -> None:
         """The proposal is about to be sent: from now on the watermark waits for its members as well (I5)."""
         self.proposed_isr = tuple([member.node_id for member in isr])
+        self._offer = None
         self._choose_in_sync()
 
     def on_isr_committed(

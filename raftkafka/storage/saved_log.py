@@ -24,6 +24,8 @@ RECOVERY_LIMIT_FILE: Final = "recovery-point-limit"
 START_SUFFIX: Final = ".start"
 """An empty file `<offset>.start` says that the segments below were deleted on purpose, until the state has that start.
 It needs neither a sync nor a block, so retention works on a full disk."""
+IMPORTED_SUFFIX: Final = ".imported"
+"""An empty file `<offset>.imported` says that the log was imported up to this offset, so no leader need have it."""
 
 
 class SavedLog:
@@ -36,7 +38,12 @@ class SavedLog:
         self._name = name
         self._has_recovery_limit = RECOVERY_LIMIT_FILE in files
         self._start_marks = base_offsets(files, START_SUFFIX)
+        self.imported_end = max(base_offsets(files, IMPORTED_SUFFIX), default=0)
         self.file: StateFile | None = None
+
+    def forget_import(self) -> None:
+        self._disk.remove(f"{self._directory}/{file_name(self.imported_end, IMPORTED_SUFFIX)}")
+        self.imported_end = 0
 
     @property
     def doubt(self) -> str:

@@ -22,6 +22,7 @@ from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.broker.partitions.head_rules import may_follow
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.followed import BEYOND_END, Followed
+from raftkafka.broker.replication.imports import keeps_import
 from raftkafka.broker.replication.tails import may_differ, shares_last_epoch
 from raftkafka.broker.replication.truncations import Truncations
 from raftkafka.compiled import COMPILED
@@ -183,6 +184,8 @@ class Answers:
         cut = follower.truncation_offset(
             epochs=log.epochs, log_end_offset=log.appender.log_end_offset, diverging=diverging
         )
+        if keeps_import(self._followed, partition, cut):
+            return
         # After a partial truncation the logs still diverge, so the leader's next response leads here again.
         cut = log.truncation.step_towards(cut, most=SEGMENTS_AT_ONCE)
         if not self._truncations.is_ready(partition, cut):
@@ -216,6 +219,8 @@ class Answers:
         if start is None:
             cause = f"the leader refuses to continue this log at offset {log.appender.log_end_offset}"
             self._followed.back_off(partition, ErrorCode.OFFSET_OUT_OF_RANGE, cause=cause)
+            return
+        if keeps_import(self._followed, partition, start):
             return
         if response.error_code is ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE and self._awaits_search(partition):
             return

@@ -55,6 +55,9 @@ BEYOND_END: Final = Offset(1 << 62)
 replica thus learns of deletions, but gets no records and cannot join the ISR.
 """
 
+OFFER_BYTES: Final = 0
+"""The `max_bytes` of a replica that offers its imported log to a leader that lacks it (`imports`)."""
+
 
 class Followed:
     """`reports_syncs` is True if the leader counts only synced records (`log.flush.policy=group`)."""
@@ -80,6 +83,7 @@ class Followed:
         """Consecutive errors per partition."""
         self._problem_keys: dict[TopicIdPartition, ProblemKey] = {}
         """The refused partitions that have an entry in the node's table of problems."""
+        self.offered: set[TopicIdPartition] = set()
         self.pausing = Pauses()
         self._rounds: Rounds[TopicIdPartition] = Rounds(now=0.0, longest_s=settings.lag_time_max_ms / 4000)
         self.rows: list[FetchPartition] = []
@@ -98,6 +102,7 @@ class Followed:
 
     def _start_afresh(self, key: TopicIdPartition) -> None:
         self.pausing.end(key)
+        self.offered.discard(key)
         self.end_refusals(key)
         self.touched[key] = None
 
@@ -197,6 +202,7 @@ class Followed:
 
     def _position(self, partition: Partition) -> FetchPartition:
         log, (topic_id, index) = partition.log, partition.topic_partition
+        is_offered = self.offered and partition.topic_partition in self.offered
         return FetchPartition(
             topic_id=topic_id,
             partition=index,
@@ -205,7 +211,7 @@ class Followed:
             last_fetched_epoch=log.epochs.latest,
             log_start_offset=self._durable_start(partition),
             flushed_offset=log.appender.flushed_offset,
-            max_bytes=self._settings.fetch_max_bytes,
+            max_bytes=OFFER_BYTES if is_offered else self._settings.fetch_max_bytes or 1,
         )
 
     def _held_up_s(self, partition: Partition) -> float:

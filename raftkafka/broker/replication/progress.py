@@ -10,7 +10,7 @@ from raftkafka.broker.fetch.checks import diverging
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.replication.followed import BEYOND_END
+from raftkafka.broker.replication.followed import BEYOND_END, OFFER_BYTES
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.ids import NO_OFFSET, BrokerEpoch, NodeId, Offset
 from raftkafka.model.slices import sliced_rows
@@ -57,6 +57,9 @@ def _note(row: FetchRow, partition: Partition, request: Fetch) -> None:
     if wanted.fetch_offset > partition.appender.log_end_offset:
         if wanted.fetch_offset == BEYOND_END:
             partition.follower_starts.report(request.replica_id, wanted.log_start_offset)
+        elif wanted.max_bytes == OFFER_BYTES:
+            leader.on_offer(request.replica_id, request.replica_epoch)
+            partition.isr_may_change(partition)
         return
     # Only this node has written the records of its own epoch, so a log that ends in it does not diverge.
     if wanted.last_fetched_epoch != partition.appender.leader_epoch and diverging(partition, wanted) is not None:

@@ -193,6 +193,7 @@ async def _adopt(properties: str, directories: Sequence[str], *, accepts_deletio
     from raftkafka.offline.adopting import Refused, adopt_each
 
     refused = partitions = records = 0
+    others: set[int] = set()
     settings = load_settings(properties)
     warn_if_root(settings.log_dirs)
     async with aclosing(adopt_each(settings, directories, accepts_deletion=accepts_deletion)) as results:
@@ -204,6 +205,7 @@ async def _adopt(properties: str, directories: Sequence[str], *, accepts_deletio
                 line(f"{each.partition}: {each.left_out}")
             else:
                 partitions, records = partitions + 1, records + each.records
+                others.update(each.other_replicas)
                 line(
                     f"{each.partition}: offsets {each.first_offset} to {each.next_offset}, {each.batches} batches, "
                     f"{each.records} records"
@@ -221,5 +223,11 @@ async def _adopt(properties: str, directories: Sequence[str], *, accepts_deletio
     if partitions:
         line(
             f"read back and compared: {records} records of {partitions} partitions have the offsets and checksums they had in Kafka"
+        )
+    if others:
+        nodes = f"node{'s' * (len(others) > 1)} {', '.join(map(str, sorted(others)))}"
+        line(
+            f"the replicas on {nodes} copy these logs from this node, unless you import them there too; let no client "
+            "write before this node runs"
         )
     return int(refused > 0)
