@@ -337,8 +337,10 @@ class LogDirectory:
             if disk.real_path(path) != path or not folders.is_empty(disk, path):
                 self.set_aside(path)
         staged = f"{self.path}/{STAGED_DIRECTORY}/{topic}-{topic_partition.partition}"
-        names = [PARTITION_METADATA_FILE]
+        names, metadata = [PARTITION_METADATA_FILE], folders.encode_partition_metadata(topic_partition.topic_id)
         if is_staged := disk.exists(staged):
+            # First, because a start sets aside a directory without a topic id, and creates an empty log.
+            disk.write_atomic(f"{staged}/{PARTITION_METADATA_FILE}", metadata)
             disk.rename(staged, path)
         else:
             names.append(file_name(0))  # the journal can only continue a segment whose name is durable
@@ -353,7 +355,8 @@ class LogDirectory:
             listed = listed._replace(voids=(void,), voided_journal=head.journal_id)
         with ExitStack() as stack:
             files = [stack.enter_context(closing(disk.open(f"{path}/{each}", create=True))) for each in names]
-            files[0].append([folders.encode_partition_metadata(topic_partition.topic_id)])
+            if not is_staged:
+                files[0].append([metadata])
             await disk.sync(files)
         await self.state.add(name, listed)
         return path
