@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from typing import Final
 
 from raftkafka.broker.logs.log_dir import OpenLogDir
+from raftkafka.broker.logs.moved_logs import NAMES_MAX, complete_copy, doubt_arrivals, follow_moves
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.broker_lifecycle import HeldLogs
 from raftkafka.model.errors import StartupError
@@ -25,12 +25,10 @@ from raftkafka.model.ids import (
     TopicIdPartition,
 )
 from raftkafka.model.listing import some
+from raftkafka.ports.disk import Disk
 from raftkafka.storage.directory.state import LogName, LogState
 
 _log = logging.getLogger("raftkafka.log")
-
-NAMES_MAX: Final = 20
-"""Maximum partition names in one log line."""
 
 
 class FoundLogs:
@@ -40,15 +38,24 @@ class FoundLogs:
         self,
         *,
         node_id: NodeId,
+        disk: Disk,
         dirs: list[OpenLogDir],
         dir_of: dict[TopicIdPartition, OpenLogDir],
         new_id: Callable[[], bytes],
     ) -> None:
         self._node_id = node_id
+        self._disk = disk
         self._dirs = dirs
         self._dir_of = dir_of
         self._new_id = new_id
         self._losses_admitted = False
+        self._clean_stops: list[bool] = []
+        """For each directory that had a state file at the start, whether it was closed cleanly. A new one has none."""
+
+    def match_moved_logs(self) -> None:
+        """Call once all directories are open. A log that was moved from one to another is not lost. Raises StorageError."""
+        self._clean_stops = [each.directory.was_clean for each in self._dirs if each.directory.state_file is not None]
+        follow_moves(self._disk, self._dirs, self._dir_of)
 
     def newer_copy(self, key: TopicIdPartition, topic: str, opened: OpenLogDir) -> OpenLogDir:
         """Choose between two copies of a log, in `opened` and in an earlier directory, and set the older one aside.
@@ -69,8 +76,10 @@ class FoundLogs:
                 f"the log of {topic}-{key.partition} is in two log directories, {other.directory.path} and "
                 f"{opened.directory.path}: remove the one that is out of date"
             )
+        path = older.directory.partition_path(topic, key.partition)
+        complete_copy(self._disk, older, key, path)
         del older.found[key]
-        kept = older.directory.set_aside(older.directory.partition_path(topic, key.partition))
+        kept = older.directory.set_aside(path)
         _log.warning(
             "%s-%d is in %s and, out of date, in %s: the old log is kept in %s",
             topic,
@@ -80,20 +89,6 @@ class FoundLogs:
             kept,
         )
         return newer
-
-    def match_moved_logs(self) -> None:
-        """A log that was moved by hand from one log directory to another is not lost; its state follows it."""
-        here = {(topic, int(key.partition)): key for opened in self._dirs for key, topic in opened.found.items()}
-        for opened in self._dirs:
-            for name, listed in list(opened.lost.items()):
-                key = here.get(name)
-                if key is None or listed.topic_id not in (None, key.topic_id):
-                    opened.note_final(name)
-                    continue
-                target = self._dir_of[key]
-                if listed.topic_id is not None and name in target.arrived:
-                    _move_state(name, listed, opened, target)
-                opened.strike(name)
 
     def path_of(self, key: TopicIdPartition, topic: str) -> str:
         """The partition's folder in its log directory, even if it is a link. Empty if the log is not here."""
@@ -145,6 +140,10 @@ class FoundLogs:
             unknown = listed.topic_id is not None and listed.topic_id not in image.topics
             return unknown or _is_expected(image, name, listed, self._node_id)
 
+        own = image.brokers.get(self._node_id)
+        has_fewer_dirs = own is not None and not set(own.directories) <= set(self.directory_ids)
+        if has_fewer_dirs and not self._losses_admitted and not any(self._clean_stops):
+            doubt_arrivals(self._disk, self._dirs, has_crashed=bool(self._clean_stops), level=image.feature_level)
         for opened in [] if self._losses_admitted else self._dirs:
             if any(may_be_expected(name, listed) for name, listed in opened.lost.items()):
                 opened.directory.rename_identity(DirectoryId(self._new_id()))
@@ -176,20 +175,6 @@ class FoundLogs:
                 _counted(waiting),
                 some(waiting, NAMES_MAX),
             )
-
-
-def _move_state(name: LogName, log: LogState, source: OpenLogDir, target: OpenLogDir) -> None:
-    """Raises StorageError."""
-    assert log.topic_id is not None
-    if source.directory.state_file is not None and target.directory.state_file is None:
-        target.begin_state_file_now()  # a new directory, which has not heard of the feature level yet
-    target.directory.state.set(name, log)
-    if (file := target.directory.state_file) is not None:
-        file.sync_now()  # before the source forgets the log
-    if source.checkpointer.give_up(TopicIdPartition(log.topic_id, PartitionIndex(name[1]))):
-        why = f"{name[0]}-{name[1]} was moved to {target.directory.path} without a replay of {source.journal.path}"
-        _log.error("%s: if the machine has lost power, records may be missing", why)
-        target.directory.admit_loss(why, [name])
 
 
 def _counted(names: list[str]) -> str:

@@ -105,11 +105,17 @@ class JournalCheckpointer:
 
     # Logs that come and go
 
-    def give_up(self, key: TopicIdPartition) -> bool:
-        """This log has left the directory. True if it has entries, which then remain in a copy of the file."""
-        has_entries = self._unreplayed.pop(key, None) is not None
-        self._keeps_file = self._keeps_file or has_entries
-        return has_entries
+    def has_entries(self, key: TopicIdPartition) -> bool:
+        """Whether an earlier process has left entries of this log that are not replayed yet."""
+        return key in self._unreplayed
+
+    def drop_entries(self, key: TopicIdPartition) -> None:
+        """These entries are applied elsewhere, or are no longer needed."""
+        self._unreplayed.pop(key, None)
+
+    def keep_file(self) -> None:
+        """The journal of the earlier process has records that could not be applied, so it is renamed and not removed."""
+        self._keeps_file = True
 
     async def before_open(self, key: TopicIdPartition) -> None:
         if self._is_left:
@@ -121,7 +127,7 @@ class JournalCheckpointer:
 
     async def before_create(self, key: TopicIdPartition) -> None:
         """Try to release the entries of an earlier log of this partition. See `may_name`."""
-        self._unreplayed.pop(key, None)
+        self.drop_entries(key)
         await self.before_open(key)
         if key in self._departed:
             await self.checkpoint()

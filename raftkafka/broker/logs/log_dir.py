@@ -24,7 +24,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import CorruptionError, DiskFullError, FileError, StorageError
-from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, TopicId, TopicIdPartition
+from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import LogDirectoryStatistics
 from raftkafka.storage.directory.log_directory import LogDirectory
@@ -85,8 +85,23 @@ class OpenLogDir:
 
     def strike(self, name: LogName) -> None:
         """Stop expecting a missing log in the directory."""
-        if self.lost.pop(name, None) is not None and name not in self.found_by_name:
+        if self._give_up(name) and name not in self.found_by_name:
             self.directory.state.remove(name)
+
+    def _give_up(self, name: LogName) -> bool:
+        """False if the log was not missing. Its folder may exist elsewhere, so the loss of its entries is logged."""
+        log = self.lost.pop(name, None)
+        if log is None or log.topic_id is None:
+            return log is not None
+        if self.checkpointer.has_entries(key := TopicIdPartition(log.topic_id, PartitionIndex(name[1]))):
+            self.checkpointer.drop_entries(key)
+            _log.warning(
+                "%s has records of %s-%d, whose folder is missing. They are dropped, because the cluster has deleted "
+                "or replaced that log: a copy of the folder may lack them",
+                self.journal.path,
+                *name,
+            )
+        return True
 
     # The saved state
 
@@ -137,7 +152,7 @@ class OpenLogDir:
 
     async def forget(self, name: LogName) -> None:
         """Durably remove what is known under this name, so that a new log never inherits from an older one."""
-        self.lost.pop(name, None)
+        self._give_up(name)
         async with self.writing:
             with self.taking_offline(StorageError, unless=DiskFullError):
                 await self.directory.state.forget(name, in_slices)

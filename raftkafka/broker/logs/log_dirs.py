@@ -90,7 +90,7 @@ class LogDirs:
         self._unusable: dict[str, StorageError] = {}
         """Log directories that could not be opened; they are offline."""
         self.backlog = Backlog()
-        self.found = FoundLogs(node_id=settings.node_id, dirs=self._dirs, dir_of=self._dir_of, new_id=new_id)
+        self.found = FoundLogs(node_id=settings.node_id, disk=disk, dirs=self._dirs, dir_of=self._dir_of, new_id=new_id)
         self.history = HistoryFiles(disk, self._dirs)
         self._directory_opener = DirectoryOpener(
             disk=disk,

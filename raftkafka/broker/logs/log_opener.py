@@ -12,6 +12,7 @@ from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.logs.directory_table import DirectoryTable
 from raftkafka.broker.logs.history_files import HistoryFiles
 from raftkafka.broker.logs.log_dir import OpenLogDir
+from raftkafka.broker.logs.moved_logs import WITHOUT_JOURNAL
 from raftkafka.broker.logs.reporting import run_step
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.image import PartitionState, Topic
@@ -21,11 +22,13 @@ from raftkafka.model.errors import (
     StorageError,
     SyncFailedError,
 )
+from raftkafka.model.escaping import shell_command
 from raftkafka.model.ids import NO_BROKER_EPOCH, TopicIdPartition
 from raftkafka.model.settings.values import FlushPolicy, LogSettings
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
 from raftkafka.storage.config import LogConfig, log_config
+from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.log import Log
 from raftkafka.storage.segment.open_segments import OpenSegments
 
@@ -96,6 +99,12 @@ class LogOpener:
         await self._follow_feature_level(opened)
         existed = key in opened.found
         if existed:
+            if directory.state.logs.get(name, LogState()).doubt == WITHOUT_JOURNAL:
+                remedy = shell_command("rk log repair", directory.path)
+                raise CorruptionError(
+                    f"its last records may be missing: {WITHOUT_JOURNAL}. Add that directory again. If it is lost, "
+                    f"stop the node and run {remedy}"
+                )
             target = directory.log_path(*name)
             if target != directory.partition_path(*name):
                 self.links[target] = directory.path

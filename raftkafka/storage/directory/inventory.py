@@ -92,6 +92,11 @@ class Inventory:
         if self._file is not None:
             await self._disk.sync([self._file])
 
+    def sync_now(self) -> None:
+        """Like `sync`, but on the event loop."""
+        if self._file is not None:
+            self._disk.sync_now([self._file])
+
     def close(self) -> None:
         if self._file is not None:
             self._file.close()

@@ -87,6 +87,9 @@ class TextState:
         """Make the removals durable. The offsets need `save`."""
         await self._inventory.sync()
 
+    def sync_now(self) -> None:
+        self._inventory.sync_now()
+
     async def save(self, run: RunsSteps = at_once) -> None:
         for file in _FIELD_OF:
             await self._write(file, run)

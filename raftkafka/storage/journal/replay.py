@@ -214,18 +214,15 @@ async def replay(disk: Disk, directory: str, pieces: list[Piece]) -> int:
     for base_offset in dict.fromkeys(piece.base_offset for piece in pieces):
         path = f"{directory}/{file_name(base_offset)}"
         if not disk.exists(path):
-            if min(base_offsets(disk.list_dir(directory)), default=0) <= base_offset:
-                damage = f"{path} is missing, and the journal has records of it"
-            # Otherwise retention has deleted it. A power loss must not bring it back without the bytes of the journal.
+            damage = _why_missing(disk, directory, base_offset) or damage
+            # A power loss must not bring it back without the bytes of the journal.
             await disk.sync_names(directory)
             continue
         # After a failed sync, the page cache may hold bytes that are not on the disk.
         disk.drop_cached(path)
         with closing(disk.open(path, in_place=True)) as file:
             for _, position, content in (piece for piece in pieces if piece.base_offset == base_offset):
-                if position > file.size:
-                    damage = f"{path} has {file.size} bytes, and the journal continues it at {position}"
-                    file.truncate(position)
+                damage = _fill_gap(file, position) or damage
                 if not await _holds(disk, file, position, content):
                     file.write_at(position, content)
                     written += len(content)
@@ -233,6 +230,38 @@ async def replay(disk: Disk, directory: str, pieces: list[Piece]) -> int:
     if damage is not None:
         raise CorruptionError(damage)
     return written
+
+
+def replay_now(disk: Disk, directory: str, pieces: list[Piece]) -> None:
+    """Like `replay`, for a start that serves nothing yet. The caller has synced the names in `directory`."""
+    damage = None
+    for base_offset in dict.fromkeys(piece.base_offset for piece in pieces):
+        path = f"{directory}/{file_name(base_offset)}"
+        if not disk.exists(path):
+            damage = _why_missing(disk, directory, base_offset) or damage
+            continue
+        with closing(disk.open(path, in_place=True)) as file:
+            for _, position, content in (piece for piece in pieces if piece.base_offset == base_offset):
+                damage = _fill_gap(file, position) or damage
+                file.write_at(position, content)
+            disk.sync_now([file])
+    if damage is not None:
+        raise CorruptionError(damage)
+
+
+def _why_missing(disk: Disk, directory: str, base_offset: int) -> str | None:
+    """None if retention has deleted the segment."""
+    if min(base_offsets(disk.list_dir(directory)), default=0) > base_offset:
+        return None
+    return f"{directory}/{file_name(base_offset)} is missing, and the journal has records of it"
+
+
+def _fill_gap(file: File, position: int) -> str | None:
+    """Extend a file that ends before `position` with zeros, and describe that damage."""
+    if (size := file.size) >= position:
+        return None
+    file.truncate(position)
+    return f"{file.path} has {size} bytes, and the journal continues it at {position}"
 
 
 async def _holds(disk: Disk, file: File, position: int, content: bytearray) -> bool:

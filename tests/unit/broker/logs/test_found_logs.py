@@ -66,18 +66,14 @@ async def test_a_moved_log_joins_the_state_file_that_its_new_directory_has():
     assert (await node.logs.open(key("x"), topic("x"))).high_watermark == 1
 
 
-async def test_a_log_that_was_moved_before_its_journal_was_replayed_is_in_doubt(caplog):
-    node = Restarted("/a", "/b")
-    partition = await node.open("x", records=1)
-    await node.logs.checkpoint_recovery_points()  # the journal exists from here on
-    await node.commit(partition)
-    node.disk.rename("/a/x-0", "/b/x-0")
-    assert not node.start("/a", "/b").were_synced
-    assert "without a replay" in (await node.open("x")).log.saved.doubt
-    assert "records may be missing" in caplog.text
+async def test_a_clean_stop_does_not_end_the_doubt_of_a_log():
+    node = await stopped("x")
+    node.start()
+    node.logs._dirs[0].directory.admit_loss("its journal is damaged", [("x", 0)])
+    await node.open("x")
     await node.stop()
-    node.disk.remove_tree("/b/x-0")
-    assert node.start("/a", "/b").final_state(key("x"), "x") is None, "a clean stop does not end the doubt"
+    node.disk.remove_tree("/a/x-0")
+    assert node.start().final_state(key("x"), "x") is None
 
 
 async def test_the_log_of_another_topic_with_the_same_name_does_not_replace_a_lost_one():

@@ -424,15 +424,6 @@ async def test_the_entries_of_a_log_that_was_deleted_before_the_crash_are_droppe
     assert node.journal_files() == []
 
 
-async def test_the_journal_is_kept_if_a_log_is_given_up_with_entries():
-    for topics, has_entries, names in [("b", [False], []), ("ab", [True, False], KEPT)]:
-        node = await crashed("a")
-        node.start()
-        assert [node.checkpointer.give_up(key_of(topic)) for topic in topics] == has_entries
-        await node.checkpointer.replay()
-        assert node.journal_files() == names
-
-
 async def test_the_journal_is_kept_if_it_is_damaged():
     node = await crashed("a")
     node.disk.flip(JOURNAL, PAGE_BYTES + 99)

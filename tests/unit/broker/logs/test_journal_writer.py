@@ -117,10 +117,10 @@ async def test_a_stop_that_interrupts_a_deletion_is_not_clean(world, partitions)
     assert world.logs.found.previous_broker_epoch == -1
 
 
-async def test_a_log_that_was_moved_away_from_its_entries_may_be_incomplete(world, partitions, tmp_path):
+async def test_a_log_that_was_moved_away_from_its_entries_is_complete(world, partitions, tmp_path):
     await world.send(partitions[0])
     crash(world)
     log = Path(partitions[0].log.directory)
     log.rename(tmp_path / ("b" if log.parent.name == "a" else "a") / log.name)
     await start(world)
-    assert not world.logs.found.were_synced
+    assert world.logs.found.were_synced
