@@ -9,15 +9,15 @@ are skipped.
 Invariants: a log with records is never modified; the new log is installed completely or not at all, after its records
 have been read back and compared with Kafka's; damaged or incomplete sources are refused; if the cleanup settings of a
 topic would delete its records (`cleanup_losses`), no log is adopted. The log is marked as imported, so that no empty
-replica replaces it (`broker.replication.imports`).
+replica replaces it (`broker.replication.imports`). The node does not start after an interrupted run.
 """
 
 from __future__ import annotations
 
 import os
 import time
-from collections.abc import AsyncGenerator, Iterable, Sequence
-from contextlib import aclosing, closing, suppress
+from collections.abc import AsyncGenerator, Iterable, Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
 from functools import cached_property
 from glob import escape, glob
 from itertools import chain
@@ -44,7 +44,7 @@ from raftkafka.offline.replaying import replay_journal
 from raftkafka.offline.restoring import log_paths, stopped
 from raftkafka.record.header import BatchHeader, set_producer, stamp
 from raftkafka.storage.directory.folders import with_suffix
-from raftkafka.storage.directory.log_directory import PARTITION_METADATA_FILE
+from raftkafka.storage.directory.log_directory import IMPORTING_FILE, PARTITION_METADATA_FILE
 from raftkafka.storage.directory.opening import open_state
 from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.saved_log import IMPORTED_SUFFIX
@@ -95,19 +95,17 @@ async def adopt(settings: Settings, sources: Iterable[str], *, accepts_deletion:
         ConfigurationError: a source is not a partition directory, or has no segments.
         StartupError: the node is running, a partition already has records, or a source cannot be adopted.
     """
-    adopted = []
-    async with aclosing(adopt_each(settings, sources, accepts_deletion=accepts_deletion)) as results:
-        async for each in results:
-            if isinstance(each, Refused):
-                raise each.error
-            adopted.append(each)
-    return adopted
+    results = [each async for each in adopt_each(settings, sources, accepts_deletion=accepts_deletion, stops=True)]
+    for each in results:
+        if isinstance(each, Refused):
+            raise each.error
+    return [each for each in results if isinstance(each, Adopted)]
 
 
 async def adopt_each(
-    settings: Settings, sources: Iterable[str], *, accepts_deletion: bool = False
+    settings: Settings, sources: Iterable[str], *, accepts_deletion: bool = False, stops: bool = False
 ) -> AsyncGenerator[Adopted | Refused, None]:
-    """Like `adopt`, but continue after a refusal.
+    """Like `adopt`, but yield a refusal, and continue unless it `stops` there.
 
     Topics that would lose records are refused first, and then nothing is adopted. Their settings can only be changed
     while the node runs, and its coordinators would then end adopted transactions in logs that are still empty.
@@ -129,11 +127,25 @@ async def adopt_each(
             for each in refusals:
                 yield each
             return
-        for source in paths:
-            try:
-                yield await _adopt(node, source)
-            except RaftKafkaError as error:
-                yield Refused(source=source, error=error)
+        with _importing(disk, settings):
+            for source in paths:
+                try:
+                    yield await _adopt(node, source)
+                except RaftKafkaError as error:
+                    yield Refused(source=source, error=error)
+                    if stops:
+                        break
+
+
+@contextmanager
+def _importing(disk: OsDisk, settings: Settings) -> Iterator[None]:
+    """The node does not start until a run has ended in order."""
+    for path in log_paths(settings):
+        disk.write_atomic(f"{path}/{IMPORTING_FILE}", b"")
+    yield
+    for path in log_paths(settings):
+        disk.remove(f"{path}/{IMPORTING_FILE}")
+        disk.sync_dir(path)
 
 
 class _Node:

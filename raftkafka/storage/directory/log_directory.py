@@ -20,7 +20,7 @@ from dataclasses import replace
 from typing import Final
 
 from raftkafka.model import topics
-from raftkafka.model.errors import DiskFullError, FileError, StorageError
+from raftkafka.model.errors import DiskFullError, FileError, StartupError, StorageError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
     NO_BROKER_EPOCH,
@@ -56,6 +56,8 @@ LOCK_FILE: Final = ".lock"
 CLEAN_SHUTDOWN_FILE: Final = ".kafka_cleanshutdown"
 STAGED_DIRECTORY: Final = ".staged"
 """Holds a directory of segments per partition, which becomes the log when the partition is created (docs/adr/0032)."""
+IMPORTING_FILE: Final = ".importing"
+"""Exists while `rk log adopt` works. After an interruption, some of the partitions to import are still empty."""
 DAMAGED_ID_BYTES: Final = 2
 """One wrong character changes at most so many bytes of a topic id. Ids are random, so no two topics are that close."""
 
@@ -108,12 +110,18 @@ class LogDirectory:
         `log.flush.policy` is not `group`.
 
         Raises:
-            StartupError: the directory is in use, belongs to another broker or cluster, or has an unreadable identity.
+            StartupError: the directory is in use, belongs to another broker or cluster, has an unreadable identity, or
+                has an unfinished import.
         """
         disk.make_dir(path)
         with ExitStack() as stack:
             lock = disk.lock(f"{path}/{LOCK_FILE}")
             stack.callback(lock.release)
+            if disk.exists(f"{path}/{IMPORTING_FILE}"):
+                raise StartupError(
+                    f"rk log adopt was interrupted in {path}, so some partitions may lack their records: run it again. To "
+                    f"start without them, remove {path}/{IMPORTING_FILE}"
+                )
             own = DirectoryIdentity(cluster_id=cluster_id, broker_id=broker_id, directory_id=new_directory_id)
             state = stack.enter_context(closing(open_state(disk, path, own)))
             directory = cls(disk, path, lock, state)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import fcntl
 from collections.abc import Mapping, Sequence
+from contextlib import aclosing, closing
 from pathlib import Path
 from struct import pack
 
@@ -22,6 +23,7 @@ from raftkafka.record.iterate import Record, decode_records
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.directory.log_directory import LogDirectory
 from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.log import Log
 
@@ -334,6 +336,24 @@ async def test_every_directory_gets_its_answer(node: Node, kafka: Path) -> None:
     with pytest.raises(StartupError, match="has records"):
         await node.adopt(sources[0])
     assert offsets((await node.read(2))[2]) == [0, 1, 2, 3, 4, 5]
+
+
+async def test_a_node_starts_only_after_a_run_that_has_ended_in_order(node: Node, kafka: Path) -> None:
+    def start() -> None:
+        with closing(OsDisk(threads=1)) as disk:
+            LogDirectory.open(disk, str(node.directory), cluster_id="", broker_id=1, new_directory_id=bytes(16)).close()
+
+    sources = [str(segments(kafka, WHOLE, name=name)) for name in ("t-0", "t-1")]
+    async with aclosing(adopt_each(node.settings, sources)) as results:
+        await anext(results)
+    with pytest.raises(StartupError, match="rk log adopt was interrupted"):
+        start()
+    assert [type(each) async for each in adopt_each(node.settings, sources)] == [Refused, Adopted]
+    start()
+    with pytest.raises(StartupError, match="has records"):
+        await node.adopt(Path(sources[0]), segments(kafka, WHOLE, name="t-2"))
+    start()
+    assert (await node.read(2))[2] == []
 
 
 async def test_an_interrupted_swap_is_taken_up_again(node: Node, kafka: Path) -> None:
