@@ -6,14 +6,14 @@ coordinator then asks the group and appends the records in one step.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Final
 
 from raftkafka.group.records import CommittedOffset, OffsetRecord
 from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import TimestampMs
+from raftkafka.model.ids import NO_TOPIC_ID, TimestampMs, TopicId
 from raftkafka.model.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.slices import sliced, sliced_rows
 
@@ -53,13 +53,20 @@ class CommitPlan:
 
 
 def plan_commit(
-    request: api.OffsetCommit, why_not: WhyNot, *, metadata_max_bytes: int, now_ms: TimestampMs
+    request: api.OffsetCommit,
+    why_not: WhyNot,
+    *,
+    topic_ids: Mapping[str, TopicId],
+    metadata_max_bytes: int,
+    now_ms: TimestampMs,
 ) -> CommitPlan:
+    """Each offset gets the id that its topic has in `topic_ids`."""
     records: list[OffsetRecord] = []
     topics: list[api.OffsetCommitTopicResponse] = []
     reaches_group = not any(topic.partitions for topic in request.topics)
     for topic in sliced(request.topics):
         answers: list[api.OffsetCommitPartitionResponse] = []
+        topic_id = topic_ids.get(topic.name, NO_TOPIC_ID)
         for each in sliced_rows(topic.partitions):
             metadata = each.committed_metadata or ""
             refusal = why_not(topic, each)
@@ -74,6 +81,7 @@ def plan_commit(
                     leader_epoch=each.committed_leader_epoch,
                     metadata=metadata,
                     commit_timestamp_ms=now_ms,
+                    topic_id=topic_id,
                 )
                 records.append(
                     OffsetRecord(group_id=request.group_id, topic=topic.name, partition=each.partition, value=value)
@@ -84,7 +92,9 @@ def plan_commit(
 
 def refused_commit(request: api.OffsetCommit, code: ErrorCode) -> api.OffsetCommitResponse:
     """The same error for every partition."""
-    return plan_commit(request, lambda *_: code, metadata_max_bytes=0, now_ms=TimestampMs(0)).stored(_NONE)
+    return plan_commit(request, lambda *_: code, topic_ids={}, metadata_max_bytes=0, now_ms=TimestampMs(0)).stored(
+        _NONE
+    )
 
 
 def _is_too_long(metadata: str, limit: int) -> bool:

@@ -13,6 +13,7 @@ from raftkafka.group import consumer_protocol
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.effects import GroupLimits, GroupState, Now
+from raftkafka.group.live_topics import WITHOUT_METADATA, LiveTopics
 from raftkafka.group.offsets import NO_TOPICS, CommittedOffsets, TopicPartitionTuple
 from raftkafka.group.records import COPIED_EPOCH, CommittedOffset, GroupLogRecord, GroupRecord, OffsetRecord
 from raftkafka.group.share.membership import ShareMembership
@@ -20,7 +21,7 @@ from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.api.groups import DescribedGroup, DescribedMember, ListedGroup
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NO_EPOCH, NO_TIMESTAMP, GroupId, PartitionIndex
+from raftkafka.model.ids import NO_EPOCH, NO_TIMESTAMP, GroupId, PartitionIndex, TopicId
 from raftkafka.model.slices import sliced
 
 _E = ErrorCode
@@ -39,11 +40,11 @@ class Group:
     journal must be committed for the log to have the membership.
     """
 
-    def __init__(self, group_id: GroupId, limits: GroupLimits) -> None:
+    def __init__(self, group_id: GroupId, limits: GroupLimits, live: LiveTopics = WITHOUT_METADATA) -> None:
         self.group_id = group_id
         self.membership: ClassicMembership | ConsumerMembership | ShareMembership = ClassicMembership(limits)
         self.written = 0
-        self.offsets = CommittedOffsets()
+        self.offsets = CommittedOffsets(live=live)
 
     @property
     def is_nothing(self) -> bool:
@@ -65,14 +66,16 @@ class Group:
         names = None if wanted.topics is None else {each.name for each in wanted.topics}
         asked: dict[str, list[api.OffsetFetchPartitionResponse]] = {}
         with self.offsets.view(names, require_stable=require_stable) as known:
-            places: Iterable[tuple[str, Iterable[PartitionIndex]]]
+            places: Iterable[tuple[str, Iterable[PartitionIndex] | None]]
             if wanted.topics is None:
-                places = ((name, sorted(known[name])) for name in sorted(known))
+                places = ((name, None) for name in sorted(known))
             else:
                 places = ((each.name, each.partitions) for each in wanted.topics)
-            for name, partitions in sliced(places):
-                offsets = known.get(name, {})
-                asked.setdefault(name, []).extend([_fetched(offsets, each) for each in sliced(partitions)])
+            for name, named in sliced(places):
+                offsets, ids = known.get(name, {}), self.offsets.live.ids(name)
+                partitions = _live_partitions(offsets, ids) if named is None else named
+                if partitions or named is not None:
+                    asked.setdefault(name, []).extend([_fetched(offsets, each, ids) for each in sliced(partitions)])
         topics = [
             api.OffsetFetchTopicResponse(name=name, partitions=tuple(rows)) for name, rows in sliced(asked.items())
         ]
@@ -108,7 +111,7 @@ class Group:
     def expired(
         self, *, retention_ms: int, now: Now, among: list[TopicPartitionTuple] | None = None
     ) -> list[TopicPartitionTuple]:
-        """The offsets that are unused for `retention_ms` (KIP-211), and those of deleted topics. Never pauses.
+        """The offsets that are unused for `retention_ms` (KIP-211). Never pauses.
 
         Offsets of a stable group expire only once its subscriptions are read.
         """
@@ -121,12 +124,12 @@ class Group:
             elif membership.state is GroupState.STABLE and (topics := membership.subscriptions.topics) is not None:
                 spared = topics
             else:
-                return self.offsets.orphans(among)
+                return []
         expired = partial(self.offsets.expired, now_ms=now.wall_ms, retention_ms=retention_ms, spared=spared)
         over = expired(since_ms=since_ms, among=among)
         if isinstance(membership, ConsumerMembership):
             over = expired(among=over)  # a tool or a consumer without a subscription may commit to an empty group
-        return self.offsets.orphans(among) + over
+        return over
 
     def expiry(self, *, retention_ms: int, now: Now) -> tuple[list[TopicPartitionTuple], bool]:
         """The `expired` offsets, and whether the group ends with them. May pause.
@@ -204,13 +207,21 @@ class Group:
         )
 
 
+def _live_partitions(
+    offsets: dict[PartitionIndex, CommittedOffset | None], live_ids: tuple[TopicId, ...]
+) -> list[PartitionIndex]:
+    return sorted([partition for partition, value in offsets.items() if value is None or value.topic_id in live_ids])
+
+
 def _fetched(
-    offsets: dict[PartitionIndex, CommittedOffset | None], partition: PartitionIndex
+    offsets: dict[PartitionIndex, CommittedOffset | None], partition: PartitionIndex, live_ids: tuple[TopicId, ...]
 ) -> api.OffsetFetchPartitionResponse:
     value = offsets.get(partition)
     if value is None:
         code = _E.UNSTABLE_OFFSET_COMMIT if partition in offsets else _E.NONE
         return api.OffsetFetchPartitionResponse(partition=partition, error_code=code)
+    if value.topic_id not in live_ids:
+        return api.OffsetFetchPartitionResponse(partition=partition)
     return api.OffsetFetchPartitionResponse(
         partition=partition,
         committed_offset=value.offset,

@@ -14,13 +14,14 @@ from raftkafka.group.consumer import codec
 from raftkafka.group.consumer.loading import Key, restored
 from raftkafka.group.consumer.values import ConsumerRecord, Kind
 from raftkafka.group.effects import GroupLimits, Now
+from raftkafka.group.live_topics import WITHOUT_METADATA, LiveTopics
 from raftkafka.group.records import GroupLogRecord, GroupRecord, OffsetRecord, StoredGroup, decode, is_topic_tombstone
 from raftkafka.group.share import loading as share_loading
 from raftkafka.group.share import records as share_records
 from raftkafka.group.share.records import ShareRecord
 from raftkafka.group.table import GroupTable
 from raftkafka.model.errors import ProtocolError
-from raftkafka.model.ids import GroupId
+from raftkafka.model.ids import NO_TOPIC_ID, GroupId, TopicId
 from raftkafka.model.slices import sliced
 
 _K = TypeVar("_K")
@@ -32,6 +33,7 @@ class LoadedGroups:
 
     `session_timeout_of` returns the session timeout of a consumer group, in milliseconds. Without it, the records of
     such groups are skipped. `share_timeout_of` does the same for share groups. `leftovers` are the tombstones of the keys that no group uses.
+    `offsets_topic_id` is the id of the topic that is read.
     """
 
     def __init__(
@@ -39,7 +41,13 @@ class LoadedGroups:
         limits: GroupLimits,
         session_timeout_of: Callable[[GroupId], int] | None = None,
         share_timeout_of: Callable[[GroupId], int] | None = None,
+        *,
+        live: LiveTopics = WITHOUT_METADATA,
+        offsets_topic_id: TopicId = NO_TOPIC_ID,
     ) -> None:
+        self._offsets_topic_id = offsets_topic_id
+        self._readers: dict[str, set[GroupId]] = {}
+        """By topic, the groups with offsets that have no id. A topic's tombstone must find these."""
         self._share_timeout_of = share_timeout_of
         self._shares: dict[GroupId, dict[share_loading.Key, bytes]] = {}
         self.leftovers: list[GroupLogRecord] = []
@@ -49,12 +57,12 @@ class LoadedGroups:
         self.unreadable = 0
         self.offsets = 0
         self._stored: dict[GroupId, StoredGroup] = {}
-        self._table = GroupTable(limits)
+        self._table = GroupTable(limits, live)
 
     def feed(self, key: bytes | None, value: bytes | None, producer_id: int = -1) -> None:
         """`producer_id` identifies the record's transaction; -1 if it has none."""
         try:
-            record = decode(key or b"", value)
+            record = decode(key or b"", value, self._offsets_topic_id)
             if record is None and self._session_timeout_of is not None:
                 self._feed_consumer(codec.decode_key(key or b""), value)
             if record is None and self._share_timeout_of is not None:
@@ -65,8 +73,11 @@ class LoadedGroups:
         if record is None:
             return
         if isinstance(record, OffsetRecord) and is_topic_tombstone(record):
-            self._table.topic_deleted(record.topic)
+            for group_id in sliced(self._readers.pop(record.topic, ())):
+                self._table.made(group_id).offsets.cancel(record.topic)
         elif isinstance(record, OffsetRecord):
+            if record.value is not None and record.value.topic_id == NO_TOPIC_ID:
+                self._readers.setdefault(record.topic, set()).add(record.group_id)
             self._table.commit(self._table.made(record.group_id), (record,), producer_id)
         elif record.value is not None:
             self._stored[record.group_id] = record.value

@@ -2,19 +2,20 @@
 
 Layer 1, pure. State changes in the order of the log, and no method pauses. Invariant (I11): an offset becomes visible
 to all readers once it is committed in the log. Offsets in flight are not visible, but a deletion covers them. Offsets
-of an open transaction become visible once it is committed (T8).
+of an open transaction become visible once it is committed (T8). Offsets of a deleted topic are never visible (`live_topics`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import field
+from dataclasses import field, replace
 from typing import Any, Final, TypeVar
 
+from raftkafka.group.live_topics import DELETED_TOPIC_ID, WITHOUT_METADATA, LiveTopics
 from raftkafka.group.records import CommittedOffset, OffsetRecord
 from raftkafka.model.frozen import mutable
-from raftkafka.model.ids import NO_TIMESTAMP, PartitionIndex
+from raftkafka.model.ids import NO_TIMESTAMP, NO_TOPIC_ID, PartitionIndex, TopicId
 
 TopicPartitionTuple = tuple[str, PartitionIndex]
 """A topic's name and one of its partitions."""
@@ -31,12 +32,12 @@ in Kafka, the partition still counts as undecided.
 
 @mutable
 class CommittedOffsets:
-    """An *orphan* is an offset of a deleted topic. It is not visible, but its key in the log still needs a tombstone."""
+    """A dead offset stays here until its key in the log has a tombstone. The length and `places` count it."""
 
+    live: LiveTopics = WITHOUT_METADATA
     _offsets: _ByTopic[CommittedOffset] = field(default_factory=dict)
     _count: int = 0
     _on_their_way: _ByTopic[int] = field(default_factory=dict)
-    _orphans: _ByTopic[None] = field(default_factory=dict)
     _undecided: _ByTopic[_Held] = field(default_factory=dict)
     _in_transactions: dict[int, dict[TopicPartitionTuple, None]] = field(default_factory=dict)
     _held: int = 0
@@ -44,27 +45,33 @@ class CommittedOffsets:
     _lent: set[str] | None = None
     """The topics whose rows an open view may share. A change copies those rows first."""
     appends: int = 0
-    """Rises with every commit, so that work which has paused can tell whether there was one."""
+    """Rises with every append, so that work which has paused can tell whether there was one."""
 
     def __len__(self) -> int:
         return self._count
 
     def __bool__(self) -> bool:
-        return bool(self._offsets or self._on_their_way or self._in_transactions or self._orphans)
+        return bool(self._offsets or self._on_their_way or self._in_transactions)
 
     def __iter__(self) -> Iterator[tuple[TopicPartitionTuple, CommittedOffset]]:
         for topic in sorted(self._offsets):
-            rows = self._offsets[topic]
+            rows, ids = self._offsets[topic], self.live.ids(topic)
             for partition in sorted(rows):
-                yield (topic, partition), rows[partition]
+                if rows[partition].topic_id in ids:
+                    yield (topic, partition), rows[partition]
 
     def get(self, topic: str, partition: PartitionIndex) -> CommittedOffset | None:
+        value = self._stored(topic, partition)
+        return value if value is not None and value.topic_id in self.live.ids(topic) else None
+
+    def _stored(self, topic: str, partition: PartitionIndex) -> CommittedOffset | None:
         rows = self._offsets.get(topic)
         return None if rows is None else rows.get(partition)
 
     @contextmanager
     def view(self, topics: Iterable[str] | None, *, require_stable: bool) -> Iterator[_ByTopic[CommittedOffset | None]]:
-        """The offsets of these topics, or of all, which stay as they are now while the view is open.
+        """The offsets of these topics, or of all, which stay as they are now while the view is open. The reader must skip
+        those that are dead.
 
         With `require_stable`, None stands for an undecided offset.
         """
@@ -74,7 +81,12 @@ class CommittedOffsets:
         )
         if require_stable and undecided:
             for name in undecided if topics is None else [each for each in topics if each in undecided]:
-                view[name] = view.get(name, {}) | dict.fromkeys(undecided[name])
+                ids = self.live.ids(name)
+                view[name] = view.get(name, {}) | {
+                    partition: None
+                    for partition, held in undecided[name].items()
+                    if any(value is None or value.topic_id in ids for value in _values(held))
+                }
         self._lent = self._lent or set()
         self._lent.update(view)
         self._views += 1
@@ -88,16 +100,21 @@ class CommittedOffsets:
     @property
     def places(self) -> list[TopicPartitionTuple]:
         """The partitions of all keys in the log, including those in flight."""
-        others = dict.fromkeys(_places(self._on_their_way) + _places(self._undecided) + _places(self._orphans))
-        return _places(self._offsets) + [each for each in others if self.get(*each) is None]
+        others = dict.fromkeys(_places(self._on_their_way) + _places(self._undecided))
+        return _places(self._offsets) + [each for each in others if self._stored(*each) is None]
+
+    @property
+    def topics(self) -> set[str]:
+        """The topics of the offsets that are committed or in open transactions."""
+        return self._offsets.keys() | self._undecided.keys()
+
+    def places_in(self, topic: str) -> list[TopicPartitionTuple]:
+        """The topic's partitions with an offset that is committed or in an open transaction."""
+        return [(topic, each) for each in {**self._offsets.get(topic, {}), **self._undecided.get(topic, {})}]
 
     def has(self, topic: str, partition: PartitionIndex) -> bool:
         """Whether the partition is among `places`."""
-        return (
-            partition in self._offsets.get(topic, ())
-            or partition in self._orphans.get(topic, ())
-            or self.is_changing(topic, partition)
-        )
+        return partition in self._offsets.get(topic, ()) or self.is_changing(topic, partition)
 
     def is_changing(self, topic: str, partition: PartitionIndex) -> bool:
         return partition in self._on_their_way.get(topic, ()) or partition in self._undecided.get(topic, ())
@@ -127,7 +144,7 @@ class CommittedOffsets:
         self._apply(records, self._held)
 
     def _apply(self, records: Iterable[OffsetRecord], number: int) -> None:
-        offsets, undecided, orphans, lent = self._offsets, self._undecided, self._orphans, self._lent
+        offsets, undecided, lent = self._offsets, self._undecided, self._lent
         for record in records:
             topic, partition = record.topic, record.partition
             if lent and topic in lent:
@@ -136,8 +153,6 @@ class CommittedOffsets:
                     offsets[topic] = offsets[topic].copy()
             if undecided:
                 self._supersede(record, number)
-            if orphans:
-                _remove(orphans, topic, partition)
             if record.value is None:
                 self._count -= _remove(offsets, topic, partition)
             else:
@@ -156,20 +171,33 @@ class CommittedOffsets:
             if not held:
                 _remove(self._undecided, record.topic, record.partition)
 
-    def topic_deleted(self, topic: str) -> None:
-        """Turn the topic's offsets into orphans, including those in open transactions."""
-        committed = self._offsets.pop(topic, {})
-        self._count -= len(committed)
-        if gone := dict.fromkeys([*committed, *self._undecided.pop(topic, ())]):
-            self._orphans.setdefault(topic, {}).update(gone)
+    def cancel(self, topic: str) -> None:
+        """Make the topic's offsets dead, including those in open transactions. Only for loading: it ignores open views."""
+        rows = self._offsets.get(topic, {})
+        rows.update({each: replace(value, topic_id=DELETED_TOPIC_ID) for each, value in rows.items()})
+        for held in self._undecided.get(topic, {}).values():
+            for producer_id, (number, record) in held.items():
+                if record is not None and record.value is not None:
+                    held[producer_id] = number, replace(record, value=replace(record.value, topic_id=DELETED_TOPIC_ID))
 
-    def orphans(self, among: Iterable[TopicPartitionTuple] | None = None) -> list[TopicPartitionTuple]:
-        """The orphans that may get their tombstones now: no offset of a new topic is about to replace them."""
-        return [
-            (topic, partition)
-            for topic, partition in (_places(self._orphans) if among is None else among)
-            if partition in self._orphans.get(topic, ()) and not self.is_changing(topic, partition)
-        ]
+    def corrections(
+        self, among: Iterable[TopicPartitionTuple]
+    ) -> list[tuple[TopicPartitionTuple, CommittedOffset | None]]:
+        """What the log should get for these keys: None if all their offsets are dead, or else the offset with the topic id
+        that it lacks. A key has to wait if its record would follow, and so replace, one that is live or in flight.
+        """
+        found: list[tuple[TopicPartitionTuple, CommittedOffset | None]] = []
+        for topic, partition in among:
+            value, held = self._stored(topic, partition), self._undecided.get(topic, {}).get(partition)
+            if (value is None and held is None) or partition in self._on_their_way.get(topic, ()):
+                continue
+            ids = self.live.ids(topic)
+            if value is None or value.topic_id not in ids:
+                if not any(each is not None and each.topic_id in ids for each in _values(held or {})):
+                    found.append(((topic, partition), None))
+            elif held is None and _can_take(value, ids[0]):
+                found.append(((topic, partition), replace(value, topic_id=ids[0])))
+        return found
 
     def appended(self, records: Iterable[OffsetRecord]) -> None:
         """Track records that are appended but not yet committed."""
@@ -203,7 +231,7 @@ class CommittedOffsets:
         """
         over: list[TopicPartitionTuple] = []
         for topic, partition in _places(self._offsets) if among is None else among:
-            if topic in spared or (value := self.get(topic, partition)) is None:
+            if topic in spared or (value := self._stored(topic, partition)) is None:
                 continue
             ends_ms: int = value.expire_timestamp_ms
             if ends_ms == NO_TIMESTAMP:
@@ -211,6 +239,15 @@ class CommittedOffsets:
             if now_ms >= ends_ms and not self.is_changing(topic, partition):
                 over.append((topic, partition))
         return over
+
+
+def _can_take(value: CommittedOffset, topic_id: TopicId) -> bool:
+    """The version with a topic id has no field for a time of expiry."""
+    return value.topic_id == NO_TOPIC_ID != topic_id and value.expire_timestamp_ms == NO_TIMESTAMP
+
+
+def _values(held: _Held) -> list[CommittedOffset | None]:
+    return [None if record is None else record.value for _, record in held.values()]
 
 
 def _places(by_topic: _ByTopic[_V]) -> list[TopicPartitionTuple]:

@@ -1,10 +1,13 @@
 """The records of `__consumer_offsets`: offsets and groups in Kafka's binary format, which tools read.
 
-Layer 1, pure. Keys and values are those that Kafka 3.9 writes (OffsetCommitKey 1, OffsetCommitValue 3, GroupMetadataKey
-2, GroupMetadataValue 3, in group-coordinator/src/main/resources/common/message); older versions are read, too, and so
-is version 4 of both values, the first flexible one. Its tagged fields (the topic id) are skipped. A record without a
-value is a tombstone. `consumer.codec` has the records of consumer groups, whose keys begin at 3, and
-`share.records` those of share groups.
+Layer 1, pure. It writes OffsetCommitKey 1, OffsetCommitValue 4 (3 without a topic id), GroupMetadataKey 2 and
+GroupMetadataValue 3 (in Kafka's group-coordinator/src/main/resources/common/message), and reads versions 0 to 4 of both
+values. A record without a value is a tombstone. `consumer.codec` has the records of consumer groups, whose keys begin at
+3, and `share.records` those of share groups.
+
+A log that was adopted from another cluster has that cluster's topic ids. So a second tagged field, which Kafka skips, has
+the *origin* of an id: the first bytes of the id of the `__consumer_offsets` to which the offset was written. The id counts
+only in that topic.
 """
 
 from __future__ import annotations
@@ -21,6 +24,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
     NO_EPOCH,
     NO_TIMESTAMP,
+    NO_TOPIC_ID,
     GenerationId,
     GroupId,
     LeaderEpoch,
@@ -28,20 +32,29 @@ from raftkafka.model.ids import (
     Offset,
     PartitionIndex,
     TimestampMs,
+    TopicId,
 )
-from raftkafka.model.kafka_types import STRING_MAX_BYTES, FlexibleReader, Reader, Writer
+from raftkafka.model.kafka_types import STRING_MAX_BYTES, UUID_BYTES, FlexibleReader, Reader, Writer, unsigned_varint
 
 OFFSET_KEY_VERSION: Final = 1
-OFFSET_VALUE_VERSION: Final = 3
+OFFSET_VALUE_VERSION: Final = 4
+VERSION_WITHOUT_ID: Final = 3
 GROUP_KEY_VERSION: Final = 2
 GROUP_VALUE_VERSION: Final = 3
 READ_VERSION_MAX: Final = 4
 """Applies to both offset and group values."""
 FLEXIBLE_VERSION: Final = 4
+TOPIC_ID_TAG: Final = 0
+ORIGIN_TAG: Final = 127
+"""The last tag that takes one byte. Kafka counts its tags from 0."""
+ORIGIN_BYTES: Final = 4
 
 _MEMBER_MIN_BYTES: Final = 15  # in version 4; 18 in version 0
 _KEY_HEAD: Final = Struct(">hh")
-_VALUE_HEAD: Final = Struct(">hqih")
+_VALUE_HEAD: Final = Struct(">hqi")
+_VALUE_TAIL: Final = Struct(f">q3s{UUID_BYTES}s2s{ORIGIN_BYTES}s")
+_BEFORE_TOPIC_ID: Final = bytes((2, TOPIC_ID_TAG, UUID_BYTES))  # the number of tagged fields, a tag and a size
+_BEFORE_ORIGIN: Final = bytes((ORIGIN_TAG, ORIGIN_BYTES))
 _INT16: Final = Struct(">h")
 _INT32: Final = Struct(">i")
 _INT64: Final = Struct(">q")
@@ -54,7 +67,7 @@ COPIED_EPOCH: Final = LeaderEpoch(-2)
 @frozen
 class CommittedOffset:
     """A group's position in one partition. `commit_timestamp_ms` uses the coordinator's clock. `expire_timestamp_ms`
-    appears only in records from Kafka before 2.1.
+    appears only in records from Kafka before 2.1. `topic_id` is missing in those of other clusters and before release 0.6.0.
     """
 
     offset: Offset
@@ -62,6 +75,7 @@ class CommittedOffset:
     metadata: str = ""
     commit_timestamp_ms: TimestampMs
     expire_timestamp_ms: TimestampMs = NO_TIMESTAMP
+    topic_id: TopicId = NO_TOPIC_ID
 
 
 @frozen
@@ -113,26 +127,19 @@ GroupLogRecord = OffsetRecord | GroupRecord | ConsumerRecord | ShareRecord
 _ALL_PARTITIONS: Final = PartitionIndex(-(1 << 31))
 
 
-def topic_tombstone(topic: str) -> OffsetRecord:
-    """The record that cancels all earlier offsets of a deleted topic, in every group.
-
-    Kafka's tools and older nodes take it for the tombstone of an offset that never existed.
-    """
-    return OffsetRecord(group_id=GroupId(""), topic=topic, partition=_ALL_PARTITIONS, value=None)
-
-
 def is_topic_tombstone(record: OffsetRecord) -> bool:
+    """Before release 0.6.0, this record cancelled all earlier offsets of a deleted topic, in every group."""
     return record.partition == _ALL_PARTITIONS and record.value is None and not record.group_id
 
 
-def encode(record: GroupLogRecord) -> tuple[bytes, bytes | None]:
-    """Key and value.
+def encode(record: GroupLogRecord, offsets_topic_id: TopicId = NO_TOPIC_ID) -> tuple[bytes, bytes | None]:
+    """Key and value, for the `__consumer_offsets` with this id.
 
     Raises:
         ValueError: a string of more than 32,767 bytes.
     """
     if isinstance(record, OffsetRecord):
-        return _encode_offset(record)
+        return _encode_offset(record, offsets_topic_id)
     if isinstance(record, ConsumerRecord):
         return codec.encode(record)
     if isinstance(record, ShareRecord):
@@ -142,11 +149,13 @@ def encode(record: GroupLogRecord) -> tuple[bytes, bytes | None]:
     return key.done(), None if record.value is None else _encode_group(record.value)
 
 
-def encode_checked(record: GroupLogRecord) -> tuple[bytes, bytes | None]:
+def encode_checked(record: GroupLogRecord, offsets_topic_id: TopicId = NO_TOPIC_ID) -> tuple[bytes, bytes | None]:
     """As `encode`, but it also raises whatever the next coordinator would raise for the result. May pause as `encode`."""
-    key, value = encode(record)
-    if value is None or isinstance(record, OffsetRecord):
+    if isinstance(record, OffsetRecord):
         # These are the most frequent records, and `encode` already refuses all in them that `Reader` would.
+        return _encode_offset(record, offsets_topic_id)
+    key, value = encode(record)
+    if value is None:
         return key, value
     if isinstance(record, ConsumerRecord):
         codec.decode_value(record.kind, value)
@@ -157,8 +166,10 @@ def encode_checked(record: GroupLogRecord) -> tuple[bytes, bytes | None]:
     return key, value
 
 
-def decode(key: bytes, value: bytes | None) -> OffsetRecord | GroupRecord | None:
-    """The record of an offset or a classic group; None for any other.
+def decode(
+    key: bytes, value: bytes | None, offsets_topic_id: TopicId = NO_TOPIC_ID
+) -> OffsetRecord | GroupRecord | None:
+    """The record of an offset or a classic group in the `__consumer_offsets` with this id; None for any other.
 
     Raises:
         ProtocolError: it is malformed, or its value has a version that is not known here.
@@ -169,7 +180,7 @@ def decode(key: bytes, value: bytes | None) -> OffsetRecord | GroupRecord | None
             group_id=GroupId(reader.string()),
             topic=reader.string(),
             partition=PartitionIndex(reader.int32()),
-            value=None if value is None else _decode_offset(_reader(value)),
+            value=None if value is None else _decode_offset(_reader(value), offsets_topic_id),
         )
     if reader.version == GROUP_KEY_VERSION:
         return GroupRecord(
@@ -178,7 +189,7 @@ def decode(key: bytes, value: bytes | None) -> OffsetRecord | GroupRecord | None
     return None
 
 
-def _encode_offset(record: OffsetRecord) -> tuple[bytes, bytes | None]:
+def _encode_offset(record: OffsetRecord, offsets_topic_id: TopicId) -> tuple[bytes, bytes | None]:
     """Each commit has one such record for each partition, and a `Writer` would take thirteen calls for it."""
     group_id, topic, value = record.group_id.encode(), record.topic.encode(), record.value
     metadata = b"" if value is None else value.metadata.encode()
@@ -188,20 +199,33 @@ def _encode_offset(record: OffsetRecord) -> tuple[bytes, bytes | None]:
     key += _INT16.pack(len(topic)) + topic + _INT32.pack(record.partition)
     if value is None:
         return key, None
-    head = _VALUE_HEAD.pack(OFFSET_VALUE_VERSION, value.offset, value.leader_epoch, len(metadata))
-    return key, head + metadata + _INT64.pack(value.commit_timestamp_ms)
+    if value.topic_id == NO_TOPIC_ID:
+        head = _VALUE_HEAD.pack(VERSION_WITHOUT_ID, value.offset, value.leader_epoch) + _INT16.pack(len(metadata))
+        return key, head + metadata + _INT64.pack(value.commit_timestamp_ms)
+    head = _VALUE_HEAD.pack(OFFSET_VALUE_VERSION, value.offset, value.leader_epoch)
+    head += unsigned_varint(len(metadata) + 1) + metadata if metadata else b"\1"
+    # The format cuts the last id to ORIGIN_BYTES.
+    tail = _VALUE_TAIL.pack(
+        value.commit_timestamp_ms, _BEFORE_TOPIC_ID, value.topic_id, _BEFORE_ORIGIN, offsets_topic_id
+    )
+    return key, head + tail
 
 
-def _decode_offset(reader: Reader) -> CommittedOffset:
-    offset = CommittedOffset(
+def _decode_offset(reader: Reader, offsets_topic_id: TopicId) -> CommittedOffset:
+    return CommittedOffset(
         offset=Offset(reader.int64()),
         leader_epoch=LeaderEpoch(reader.int32()) if reader.version >= 3 else NO_EPOCH,
         metadata=reader.string(),
         commit_timestamp_ms=TimestampMs(reader.int64()),
         expire_timestamp_ms=TimestampMs(reader.int64()) if reader.version == 1 else NO_TIMESTAMP,
+        topic_id=_own_topic_id(reader.end_of_structure(), offsets_topic_id),
     )
-    reader.end_of_structure()
-    return offset
+
+
+def _own_topic_id(tagged: dict[int, bytes], offsets_topic_id: TopicId) -> TopicId:
+    if tagged.get(ORIGIN_TAG) != offsets_topic_id[:ORIGIN_BYTES]:
+        return NO_TOPIC_ID
+    return TopicId(tagged.get(TOPIC_ID_TAG, NO_TOPIC_ID))
 
 
 def _encode_group(value: StoredGroup) -> bytes:

@@ -2,6 +2,9 @@
 
 Layer 3. The reconciler reports every role change, and a shard lasts as long as the leadership. If this broker leads two
 consecutive epochs, no other broker can have written, so the shard and its pending requests are kept.
+
+Invariant: a shard ends with the image that deposes it, even if the reconciler is behind. Its offsets thus rest on older
+metadata than the entry that elects the next coordinator, which has applied that entry and so knows all their topics.
 """
 
 from __future__ import annotations
@@ -27,9 +30,9 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.commits import CommitPlan, WhyNot, plan_commit
 from raftkafka.group.effects import GroupState
-from raftkafka.group.records import encode_checked
+from raftkafka.group.records import GroupLogRecord, encode_checked
 from raftkafka.metadata.changes import Changes
-from raftkafka.metadata.image import Image
+from raftkafka.metadata.image import Image, PartitionState
 from raftkafka.model.api.committed_offsets import OffsetCommit
 from raftkafka.model.api.share_state import (
     ExchangeShareState,
@@ -59,6 +62,7 @@ class GroupCoordinator(Shards[GroupShard]):
         new_uuid: Callable[[], str],
     ) -> None:
         super().__init__(topic, spans_epochs=True)
+        self._store = store
         self._settings = settings
         self._clock = clock
         self._has_lease = has_lease
@@ -75,19 +79,26 @@ class GroupCoordinator(Shards[GroupShard]):
         store.subscribe(self._on_change)
 
     def plan_commit(self, request: OffsetCommit, why_not: WhyNot) -> CommitPlan:
-        limit = self._settings.offset_metadata_max_bytes
-        return plan_commit(request, why_not, metadata_max_bytes=limit, now_ms=self._clock.now_ms())
+        """For the topics of the current image. May pause."""
+        return plan_commit(
+            request,
+            why_not,
+            topic_ids=self._store.image.topic_ids,
+            metadata_max_bytes=self._settings.offset_metadata_max_bytes,
+            now_ms=self._clock.now_ms(),
+        )
 
     def _new_shard(self, partition: Partition) -> GroupShard:
-        log = CoordinatorLog(
+        topic_id = partition.topic_partition.topic_id
+        log: CoordinatorLog[GroupLogRecord] = CoordinatorLog(
             partition=partition,
             epoch=partition.leader_epoch,
             clock=self._clock,
             has_lease=self._has_lease,
-            encode=encode_checked,
+            encode=lambda record: encode_checked(record, topic_id),
             on_abandoned=partial(self._reload, partition.topic_partition),
         )
-        return GroupShard(self.parts, log)
+        return GroupShard(self.parts, log, self._store.image.topic_ids)
 
     def _reload(self, key: TopicIdPartition) -> None:
         if (shard := self._shards.get(key)) is not None and shard.log.is_abandoned:
@@ -183,6 +194,15 @@ class GroupCoordinator(Shards[GroupShard]):
         before = self.parts.catalog.image
         self.parts.catalog.follow(image, changes)
         gone = {before.topics[topic_id].name for topic_id in changes.topics_deleted if topic_id in before.topics}
-        if gone:
-            for shard in self:
-                shard.topics_deleted(gone)
+        for key, shard in list(self._shards.items()):
+            if key in changes.partitions and self._is_deposed(shard, before.partition(key), image.partition(key)):
+                self._drop(key, shard)
+            elif gone and shard.is_loaded:
+                shard.offsets.topics_deleted(gone)
+
+    def _is_deposed(self, shard: GroupShard, before: PartitionState | None, now: PartitionState | None) -> bool:
+        """A shard that has the new epoch already has got it from the reconciler."""
+        if before is None or now is None:
+            return now is None
+        epochs = now.leader_epoch - shard.log.epoch
+        return epochs != 0 and (now.leader != before.leader or epochs not in self._epochs_ahead)

@@ -1,16 +1,15 @@
 """Writes the offsets of one shard, and the tombstones of offsets and groups.
 
 Layer 3. Invariants: no pause lies between the last check of a change and its appends, and a committed change becomes
-visible in one step. The offsets of a deleted topic end with one record, the topic's tombstone, which precedes every
-offset of a new topic of that name. Their own tombstones follow later, for compaction, and the next coordinator writes
-those that are missing.
+visible in one step. No reader depends on the *corrections*, which follow in the background: a tombstone for each offset of
+a deleted topic, and the topic's id for each offset that was stored without one.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final, TypeVar
 
@@ -20,7 +19,7 @@ from raftkafka.broker.groups.journal import Journal
 from raftkafka.group.effects import GroupState, Now
 from raftkafka.group.group import Group
 from raftkafka.group.offsets import TopicPartitionTuple
-from raftkafka.group.records import GroupLogRecord, OffsetRecord, topic_tombstone
+from raftkafka.group.records import GroupLogRecord, OffsetRecord
 from raftkafka.group.table import GroupTable
 from raftkafka.model.api.committed_offsets import OffsetDelete, OffsetDeleteResponse
 from raftkafka.model.errors import ErrorCode
@@ -35,11 +34,17 @@ _log = logging.getLogger("raftkafka.groups")
 _T = TypeVar("_T")
 
 RECORDS_PER_BATCH: Final = 500
-"""Maximum number of tombstones per append."""
+"""Maximum number of tombstones or corrections per append."""
 TOMBSTONE_MAX_BYTES: Final = RECORD_OVERHEAD_MAX + NAME_MAX_CHARS + 10
 """Without the group id. The key also has a version, two lengths and a partition."""
+VALUE_MAX_BYTES: Final = 50
+"""Of an offset, without its metadata."""
+RETRY_S: Final = 1.0
+"""The delay after the log has refused a correction."""
 
 _NONE: Final = ErrorCode.NONE
+_PASSING: Final = (ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.NOT_COORDINATOR)
+"""The refusals that end when replicas or the lease return."""
 _Batches = list[tuple[Sequence[GroupLogRecord], Encoded | None]]
 
 
@@ -62,16 +67,17 @@ class OffsetWriter:
         self._retention_ms = settings.offsets_retention_ms
         self._timeout_s = settings.offsets_commit_timeout_ms / 1000
         self._now = now
-        self._topics = set(groups.topics)
-        """Topics that may have offsets, including offsets in flight."""
         self._deleted: set[str] = set()
-        """Those among them that are deleted and whose tombstones are not appended yet."""
+        """The names of deleted topics whose offsets are yet to be searched for."""
         self._closed = False
-        self._removals = Backlog()
-        self._removals.add(self._remove_orphans, groups)
+        self._retry: asyncio.TimerHandle | None = None
+        self._corrections = Backlog()
+        self._corrections.add(self._correct)
 
     def close(self) -> None:
         self._closed = True
+        if self._retry is not None:
+            self._retry.cancel()
 
     # Requests
 
@@ -96,11 +102,6 @@ class OffsetWriter:
             settle(self._log.confirmed(code))
 
         group.offsets.appended(records)
-        topics = {record.topic for record in records}
-        if self._deleted and (refusal := self._end_topics(sorted(topics & self._deleted))) is not _NONE:
-            settled(refusal)
-            return
-        self._topics |= topics
         self._log.append(records, settled, producer=producer, rows=rows, checks_lease=False)
 
     def delete_offsets(self, request: OffsetDelete) -> OffsetDeleteResponse | asyncio.Future[OffsetDeleteResponse]:
@@ -152,8 +153,7 @@ class OffsetWriter:
     # Background jobs
 
     def expire(self) -> None:
-        """Write tombstones for expired offsets and groups, and retry what was refused after the deletion of a topic."""
-        self._end_deleted_topics()
+        """Write tombstones for expired offsets and groups, and the corrections that had to wait."""
         for group in sliced(self._groups):
             if group.offsets:
                 group.membership.subscriptions.read()
@@ -169,44 +169,7 @@ class OffsetWriter:
                 self._delete(group, _ignore)
             else:
                 self._remove(group, places, partial(group.expired, retention_ms=self._retention_ms, now=now))
-
-    def topics_deleted(self, names: set[str]) -> None:
-        if gone := names & self._topics:
-            self._deleted |= gone
-            self._log.outcomes.add(self._end_deleted_topics)
-
-    def _end_deleted_topics(self) -> None:
-        for names in sliced(self._split(sorted(self._deleted))):
-            self._end_topics([each for each in names if each in self._deleted])
-
-    def _end_topics(self, names: list[str]) -> ErrorCode:
-        """Append the tombstones of these deleted topics. Returns why the log has refused them, or NONE."""
-        refusals: list[ErrorCode] = []
-        is_appended = False
-
-        def settled(code: ErrorCode) -> None:
-            if code is not _NONE and not is_appended:
-                refusals.append(code)
-                return
-            # Whatever the outcome, this shard's log has the records, and later offsets follow them.
-            readers: dict[Group, None] = {}
-            for name in sliced(names):
-                readers.update(dict.fromkeys(self._groups.topic_deleted(name)))
-            # Once for each group: an offset stays an orphan until its tombstone is committed.
-            self._removals.add(self._remove_orphans, readers)
-
-        if names and not self._closed:
-            self._log.append([topic_tombstone(each) for each in names], settled)
-        if refusals:
-            return refusals[0]
-        is_appended = True
-        self._deleted.difference_update(names)
-        self._topics.difference_update(names)
-        return _NONE
-
-    def _remove_orphans(self, groups: Iterable[Group]) -> None:
-        for group in sliced(groups):
-            self._remove(group, group.offsets.orphans(), group.offsets.orphans)
+        self._correct()
 
     def _remove(
         self, group: Group, places: list[TopicPartitionTuple], still_due: Callable[..., list[TopicPartitionTuple]]
@@ -218,11 +181,58 @@ class OffsetWriter:
             if due := still_due(among=some):
                 self._append(group, [(group.tombstones(due), None)], _ignore)
 
-    # Tombstones
+    # Corrections
 
-    def _split(self, items: Sequence[_T], group_id: str = "") -> list[list[_T]]:
-        """Runs of items whose tombstones fit in one append. A batch that is too large would be refused every time."""
-        fitting = (self._log.append_max_bytes - HEADER_BYTES) // (TOMBSTONE_MAX_BYTES + len(group_id.encode()))
+    def topics_deleted(self, names: set[str]) -> None:
+        def search(_: ErrorCode) -> None:
+            self._deleted |= names
+            self._corrections.add(self._correct_deleted)
+
+        # The last offsets of these topics may still be in flight.
+        self._log.when_committed(search)
+
+    def _correct_deleted(self) -> None:
+        """The deletions that come during one search share the next one."""
+        names, self._deleted = self._deleted, set()
+        if names:
+            self._correct(names)
+
+    def _correct(self, names: set[str] | None = None) -> None:
+        """Write the corrections of these topics, or of all."""
+        for group in sliced(self._groups):
+            topics = group.offsets.topics if names is None else group.offsets.topics & names
+            places = [each for topic in sliced(sorted(topics)) for each in group.offsets.places_in(topic)]
+            for start in sliced(range(0, len(places), RECORDS_PER_BATCH)):
+                if self._closed or self._retry is not None:
+                    return
+                self._correct_some(group, places[start : start + RECORDS_PER_BATCH])
+
+    def _correct_some(self, group: Group, places: list[TopicPartitionTuple]) -> None:
+        """Never pauses."""
+        if group not in self._groups or group.membership.state is GroupState.DEAD:
+            return
+        records = [
+            OffsetRecord(group_id=group.group_id, topic=topic, partition=partition, value=value)
+            for (topic, partition), value in group.offsets.corrections(places)
+        ]
+        sizes = [VALUE_MAX_BYTES + len(each.value.metadata.encode()) for each in records if each.value is not None]
+        for batch in self._split(records, group.group_id, value_bytes=max(sizes, default=0)):
+            self._append(group, [(batch, None)], self._retry_if_refused)
+
+    def _retry_if_refused(self, code: ErrorCode) -> None:
+        if code in _PASSING and self._retry is None and not self._closed:
+            self._retry = asyncio.get_running_loop().call_later(RETRY_S, self._correct_again)
+
+    def _correct_again(self) -> None:
+        self._retry = None
+        self._corrections.add(self._correct)
+
+    # Appends
+
+    def _split(self, items: Sequence[_T], group_id: str, *, value_bytes: int = 0) -> list[list[_T]]:
+        """Runs of items whose records fit in one append. A batch that is too large would be refused every time."""
+        record_bytes = TOMBSTONE_MAX_BYTES + len(group_id.encode()) + value_bytes
+        fitting = (self._log.append_max_bytes - HEADER_BYTES) // record_bytes
         step = max(1, min(fitting, RECORDS_PER_BATCH))
         return [list(items[start : start + step]) for start in range(0, len(items), step)]
 
@@ -231,6 +241,7 @@ class OffsetWriter:
 
     def _append(self, group: Group, batches: _Batches, settle: Settle) -> None:
         """`settle` receives NONE once all batches are committed, or else the first error."""
+        in_flight = [each for batch, _ in batches for each in batch if isinstance(each, OffsetRecord)]
         committed: list[OffsetRecord] = []
         ends_group = False
         errors: list[ErrorCode] = []
@@ -245,12 +256,15 @@ class OffsetWriter:
                 errors.append(code)
             left -= 1
             if not left:
+                group.offsets.settled(in_flight)
                 if ends_group:
                     self._groups.forget(group)
                 else:
                     group.offsets.apply(*committed)
                 settle(self._log.confirmed(errors[0] if errors else _NONE))
 
+        # Until they are applied, no correction may follow these records.
+        group.offsets.appended(in_flight)
         for batch, rows in batches:
             if errors or self._closed:
                 # The group's own tombstone must not follow a gap.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 from typing import Any, Final
 
@@ -26,10 +26,11 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.commits import CommitPlan
 from raftkafka.group.consumer import classic_members, descriptions
-from raftkafka.group.consumer.commits import why_not_commit, why_not_fetch
+from raftkafka.group.consumer.commits import IsOutdated, outdated_commits, why_not_commit, why_not_fetch
 from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.effects import Client
 from raftkafka.group.group import Group
+from raftkafka.group.live_topics import LiveTopics
 from raftkafka.group.loading import LoadedGroups
 from raftkafka.group.records import GroupLogRecord
 from raftkafka.group.share.membership import ShareMembership
@@ -46,7 +47,7 @@ from raftkafka.model.api.groups import DescribedGroup
 from raftkafka.model.api.member_software import MemberSoftware
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import CONSUMER_GROUPS
-from raftkafka.model.ids import NO_MEMBER, GroupId, MemberId
+from raftkafka.model.ids import NO_MEMBER, GroupId, MemberId, TopicId
 from raftkafka.model.kafka_types import STRING_MAX_BYTES, fitted
 from raftkafka.model.slices import sliced
 
@@ -59,11 +60,14 @@ _NONE: Final = ErrorCode.NONE
 
 
 class GroupShard:
-    """`offsets` exists once the shard is loaded. The methods for members raise ApiError for some refusals."""
+    """`offsets` exists once the shard is loaded. The methods for members raise ApiError for some refusals.
+
+    `topic_ids` are those of the image in which this broker takes over.
+    """
 
     offsets: OffsetWriter
 
-    def __init__(self, node: NodeParts, log: CoordinatorLog[GroupLogRecord]) -> None:
+    def __init__(self, node: NodeParts, log: CoordinatorLog[GroupLogRecord], topic_ids: Mapping[str, TopicId]) -> None:
         self.log = log
         self.is_loaded = False
         self.parts = ShardParts(node, log, self._time_is_up)
@@ -72,9 +76,9 @@ class GroupShard:
         self.shares = ShareGroups(self.parts)
         self.share_states = ShareStateKeeper(self.parts, self.shares)
         self._topics = node.catalog
+        self._live = LiveTopics(lambda: node.catalog.image.topic_ids, topic_ids)
         self._ended_meanwhile: list[tuple[int, bool]] = []
         """Transactions whose markers were committed during loading. The load may have stopped before those markers."""
-        self._deleted_meanwhile: set[str] = set()
         self._loading: asyncio.Task[None] | None = None
 
     @property
@@ -120,6 +124,8 @@ class GroupShard:
             parts.limits,
             self._session_timeout_of if has_consumer_groups else None,
             lambda group_id: parts.share_settings_of(group_id).session_timeout_ms,
+            live=self._live,
+            offsets_topic_id=self.log.partition.topic_partition.topic_id,
         )
         loaded = await self.log.load_or_retry(new_state)
         if loaded is None:
@@ -145,8 +151,6 @@ class GroupShard:
         for producer_id, commits in self._ended_meanwhile:
             table.end_transaction(producer_id, commits=commits)
         self._ended_meanwhile.clear()
-        # These topics may have been deleted while there was no coordinator.
-        gone = [topic for topic in sliced(table.topics) if self._topics.shape(topic) is None]
         if parts.closed:
             return
         parts.groups = table
@@ -156,16 +160,9 @@ class GroupShard:
             log=self.log, journal=parts.journal, groups=table, settings=parts.node.settings, now=parts.now
         )
         self.is_loaded = True
-        self.topics_deleted(self._deleted_meanwhile.union(gone))
         for group in sliced(table):
             with background.contained(TaskKind.GROUP_TIMER, of=group.group_id):
                 parts.changed(group)
-
-    def topics_deleted(self, names: set[str]) -> None:
-        if self.is_loaded:
-            self.offsets.topics_deleted(names)
-        else:
-            self._deleted_meanwhile |= names
 
     def transaction_ended(self, producer_id: int, *, commits: bool) -> None:
         """Called when a transaction's marker is committed in the log."""
@@ -312,6 +309,13 @@ class GroupShard:
         answer, settle = self.log.awaited(plan.stored, timeout_s=self.parts.commit_timeout_s)
         self.offsets.commit(group, plan.records, rows, producer, settle)
         return answer
+
+    def outdated_commits(self, request: OffsetCommit) -> IsOutdated | None:
+        """Only a consumer group knows the ids of the topics that a member reads."""
+        group = self.parts.groups.get(request.group_id)
+        if group is None or not isinstance(group.membership, ConsumerMembership):
+            return None
+        return outdated_commits(group.membership, request.member_id, self._topics)
 
     def fetch(self, wanted: OffsetFetchGroup, *, require_stable: bool = False) -> OffsetFetchGroupResponse:
         group = self.parts.groups.get(wanted.group_id) or Group(wanted.group_id, self.parts.limits)

@@ -7,7 +7,7 @@ offset with large metadata, so responses are limited to ANSWER_MAX_CHARS.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -21,6 +21,7 @@ from raftkafka.broker.responses.pending import Outcome, Pending, mapped
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.commits import CommitPlan, refused_commit
+from raftkafka.group.consumer.commits import IsOutdated
 from raftkafka.metadata.decide import restoring_topics
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.committed_offsets import (
@@ -89,14 +90,14 @@ class CommittedOffsetsHandler:
             ApiError: as `GroupCoordinator.shard_of`.
         """
         while True:
-            log, image = self._coordinator.shard_of(request.group_id).log, self._store.image
-            plan = self._coordinator.plan_commit(request, partial(_why_not, image))
-            rows = log.encoded(plan.records)
+            shard, image = self._coordinator.shard_of(request.group_id), self._store.image
+            plan = self._coordinator.plan_commit(request, partial(_why_not, image, shard.outdated_commits(request)))
+            rows = shard.log.encoded(plan.records)
             if self._has_same_topics(request, image):
                 return plan, rows, image
 
     def _has_same_topics(self, request: OffsetCommit, image: Image) -> bool:
-        """An offset of a topic that was deleted meanwhile would outlive that topic's tombstone."""
+        """An offset of a topic that was deleted meanwhile could replace one of a new topic of its name."""
         then, now = image.topic_ids, self._store.image.topic_ids
         return then is now or all(then.get(each.name) == now.get(each.name) for each in request.topics)
 
@@ -161,12 +162,22 @@ class CommittedOffsetsHandler:
             self._verifier.dismiss([place], request.producer_id)
         return outcome if isinstance(outcome, OffsetCommitResponse) else await outcome
 
-    def fetch(self, context: RequestContext, request: OffsetFetch) -> OffsetFetchResponse:
+    async def fetch_if_current(
+        self, confirm_metadata: Callable[[], Awaitable[bool]], context: RequestContext, request: OffsetFetch
+    ) -> OffsetFetchResponse:
+        """A coordinator that has missed the recreation of a topic would hand out the offsets of the old one."""
+        is_current = await in_slices(self._serves_any, request) and await confirm_metadata()
+        return await in_slices(partial(self.fetch, context, request, is_current=is_current))
+
+    def _serves_any(self, request: OffsetFetch) -> bool:
+        return any(self._coordinator.serving(each.group_id) is not None for each in sliced(request.groups))
+
+    def fetch(self, context: RequestContext, request: OffsetFetch, *, is_current: bool = True) -> OffsetFetchResponse:
         groups: list[OffsetFetchGroupResponse] = []
         left_chars = ANSWER_MAX_CHARS
         for wanted in sliced(request.groups):
             if left_chars > 0:
-                fetched = self._fetch(wanted, require_stable=request.require_stable)
+                fetched = self._fetch(wanted, require_stable=request.require_stable, is_current=is_current)
                 left_chars -= _size_of(fetched)
             if left_chars <= 0:
                 # A group that does not fit is not sent, and later groups are not looked up.
@@ -174,12 +185,15 @@ class CommittedOffsetsHandler:
             groups.append(fetched)
         return OffsetFetchResponse(groups=tuple(groups))
 
-    def _fetch(self, wanted: OffsetFetchGroup, *, require_stable: bool) -> OffsetFetchGroupResponse:
+    def _fetch(self, wanted: OffsetFetchGroup, *, require_stable: bool, is_current: bool) -> OffsetFetchGroupResponse:
         try:
             check_group_id(wanted.group_id, may_be_empty=True)
             if self._store.image.backup.running and _awaits_offsets(self._store.image, wanted):
                 raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
-            return self._coordinator.shard_of(wanted.group_id).fetch(wanted, require_stable=require_stable)
+            shard = self._coordinator.shard_of(wanted.group_id)
+            if not is_current:
+                raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+            return shard.fetch(wanted, require_stable=require_stable)
         except ApiError as error:
             return OffsetFetchGroupResponse(group_id=wanted.group_id, error_code=error.code)
 
@@ -239,12 +253,16 @@ def _awaits_offsets(image: Image, wanted: OffsetFetchGroup) -> bool:
     return any(map(restoring_topics.awaits_group_offsets, topics))
 
 
-def _why_not(image: Image, topic: OffsetCommitTopic, each: OffsetCommitPartition) -> ErrorCode:
+def _why_not(
+    image: Image, is_outdated: IsOutdated | None, topic: OffsetCommitTopic, each: OffsetCommitPartition
+) -> ErrorCode:
     known = image.topic_by_name(topic.name)
     if topic.topic_id != NO_TOPIC_ID and (known is None or known.topic_id != topic.topic_id):
         # The topic was deleted, even if a new one has its name.
         return ErrorCode.UNKNOWN_TOPIC_ID
     if known is None or not 0 <= each.partition < len(known.partitions) or restoring_topics.is_restoring(known):
+        return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    if is_outdated is not None and topic.topic_id == NO_TOPIC_ID and is_outdated(known.topic_id, each.partition):
         return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     return _NONE if each.committed_offset > NO_OFFSET else ErrorCode.INVALID_REQUEST
 
@@ -254,6 +272,6 @@ def routes(services: Services) -> Routes:
     return {
         OffsetCommit: handler.commit,
         TxnOffsetCommit: handler.commit_in_transaction,
-        OffsetFetch: handler.fetch,
+        OffsetFetch: partial(handler.fetch_if_current, services.confirm_metadata),
         OffsetDelete: handler.delete,
     }

@@ -15,7 +15,7 @@ from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.model.api.cluster import DescribeQuorum, DescribeQuorumResponse
 from raftkafka.model.errors import ApiError
-from raftkafka.ports.consensus import Consensus
+from raftkafka.ports.consensus import Consensus, NotLeaderError, OutcomeUnknownError
 
 ASK_MAX_S: Final = 0.5
 APPLY_MAX_S: Final = 3.0
@@ -34,14 +34,18 @@ class CatchUp:
         self._channel = channel
         self._now = asyncio.get_running_loop().time
         self._task = background.Single(TaskKind.CATCH_UP, self._run)
-        self._next: asyncio.Future[None] | None = None
+        self._next: asyncio.Future[bool] | None = None
+        self._must_ask = False
         self._rests_until = float("-inf")
 
     @property
     def may_help(self) -> bool:
         """False on the controller, without a controller, and shortly after a failure."""
-        consensus = self._consensus
-        return consensus.leader_id not in (None, consensus.node_id) and self._now() >= self._rests_until
+        return self._has_other_leader and self._now() >= self._rests_until
+
+    @property
+    def _has_other_leader(self) -> bool:
+        return self._consensus.leader_id not in (None, self._consensus.node_id)
 
     @property
     def has_unapplied(self) -> bool:
@@ -50,11 +54,26 @@ class CatchUp:
 
     async def wait(self, *, timeout_s: float | None = None) -> None:
         """Return when this node has caught up, or has failed to."""
+        await asyncio.wait([self._next_outcome()], timeout=timeout_s)
+
+    async def confirm(self) -> bool:
+        """Whether this node now has all metadata that was committed before the call. It asks even shortly after a failure."""
+        consensus = self._consensus
+        if not consensus.is_leader:
+            self._must_ask = True
+            return await asyncio.shield(self._next_outcome())
+        try:
+            await consensus.confirm_leadership(consensus.node_id, timeout_s=ASK_MAX_S)
+        except (NotLeaderError, OutcomeUnknownError):
+            return False
+        return await self._applies(consensus.commit_index)
+
+    def _next_outcome(self) -> asyncio.Future[bool]:
         if self._next is None:
             self._next = asyncio.get_running_loop().create_future()
-        waited = self._next
+        outcome = self._next
         self._task.start()
-        await asyncio.wait([waited], timeout=timeout_s)
+        return outcome
 
     async def stop(self) -> None:
         await self._task.stop()
@@ -62,12 +81,14 @@ class CatchUp:
     async def _run(self) -> None:
         while self._next is not None:
             waited, self._next = self._next, None
+            asks = self.may_help or (self._must_ask and self._has_other_leader)
+            is_current = self._must_ask = False
             try:
                 with background.contained(TaskKind.CATCH_UP, on_failure=lambda _: self._rest()):
-                    if self.may_help and not await self._catch_up():
+                    if asks and not (is_current := await self._catch_up()):
                         self._rest()
             finally:
-                waited.set_result(None)
+                waited.set_result(is_current)
             runner.progressed()
 
     def _rest(self) -> None:
@@ -80,11 +101,14 @@ class CatchUp:
         except ApiError:
             return False
         assert isinstance(answer, DescribeQuorumResponse)
+        return await self._applies(answer.commit_index)
+
+    async def _applies(self, index: int) -> bool:
         until = self._now() + APPLY_MAX_S
-        while self._consensus.applied_index < answer.commit_index:
+        while self._consensus.applied_index < index:
             if self._now() >= until:
                 return False
-            await self._store.wait_for(lambda _: self._store.applied_index >= answer.commit_index, timeout_s=LOOK_S)
-            if self._store.applied_index >= answer.commit_index:
+            await self._store.wait_for(lambda _: self._store.applied_index >= index, timeout_s=LOOK_S)
+            if self._store.applied_index >= index:
                 break
         return True

@@ -75,6 +75,8 @@ class Services:
     """Whether the partitions of this node match the current metadata."""
     has_started: Callable[[], bool]
     """Whether the current metadata lists this node, and the node may lead."""
+    confirm_metadata: Callable[[], Awaitable[bool]]
+    """As `CatchUp.confirm`."""
     probe: Probe
     clock: Clock
     random: Random

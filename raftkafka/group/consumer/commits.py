@@ -5,7 +5,7 @@ Layer 1, pure. Invariant (G3): a commit with an epoch from before the partition'
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Final
 
 from raftkafka.group.consumer.membership import ConsumerMembership
@@ -14,9 +14,11 @@ from raftkafka.group.consumer.values import Holding
 from raftkafka.group.records import OffsetRecord
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetFetchGroup
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_GENERATION, NO_MEMBER
+from raftkafka.model.ids import NO_GENERATION, NO_MEMBER, MemberId, PartitionIndex, TopicId
 
 _E: Final = ErrorCode
+
+IsOutdated = Callable[[TopicId, PartitionIndex], bool]
 
 
 def why_not_commit(
@@ -56,6 +58,27 @@ def _held_since(holding: Holding, record: OffsetRecord, topics: Topics) -> int:
             if (epoch := grants.get(shape.topic_id, {}).get(record.partition)) is not None:
                 return epoch
     return holding.epoch
+
+
+def outdated_commits(group: ConsumerMembership, member_id: MemberId, topics: Topics) -> IsOutdated | None:
+    """A test for the member's commits; None unless it still holds partitions of a deleted topic.
+
+    A client commits these by name when it releases them, and the name may by then be that of a new topic. A commit is
+    outdated if the member holds its partition's number in a deleted topic, and does not hold the partition itself.
+    """
+    if (member := group.members.get(member_id)) is None:
+        return None
+    held = member.holding.assigned, member.holding.revoking
+    gone = {
+        index
+        for grants in held
+        for topic_id in grants
+        if topics.name_of(topic_id) is None
+        for index in grants[topic_id]
+    }
+    if not gone:
+        return None
+    return lambda topic_id, index: index in gone and not any(index in grants.get(topic_id, ()) for grants in held)
 
 
 def why_not_fetch(group: ConsumerMembership, wanted: OffsetFetchGroup) -> ErrorCode:

@@ -1,6 +1,6 @@
 """Committed offsets: OffsetCommit (key 8), OffsetFetch (9) and OffsetDelete (47).
 
-Layer 0. Topics are identified by name, not by id, as in the records of `__consumer_offsets` (Kafka 3.9).
+Layer 0. Topics are identified by name, as in the keys of `__consumer_offsets`.
 """
 
 from __future__ import annotations

@@ -83,12 +83,13 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
         live=member.live,
         role_changed=role_changed,
     )
+    catch_up = CatchUp(consensus=raft.consensus, store=store, channel=raft.channel)
     readiness = Readiness(
         node_id=settings.node_id,
         store=store,
         replicas=replicas,
         reconciler=replication.reconciler,
-        catch_up=CatchUp(consensus=raft.consensus, store=store, channel=raft.channel),
+        catch_up=catch_up,
         has_lease=registration.has_lease,
         groups=groups.topic,
         transactions=transactions.topic,
@@ -121,6 +122,7 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
         is_current=lambda: replication.reconciler.is_current,
         unopened=replication.reconciler.failed,
         has_started=lambda: readiness.has_started,
+        confirm_metadata=catch_up.confirm,
         probe=given.probe,
         clock=given.clock,
         random=given.new_random(),

@@ -10,17 +10,18 @@ from raftkafka.group import consumer_protocol, records
 from raftkafka.group.consumer import codec, values
 from raftkafka.group.consumer_protocol import Assignment, Subscription
 from raftkafka.model.api.group_members import JoinGroupProtocol
-from raftkafka.model.ids import GenerationId, GroupId, LeaderEpoch, Offset, PartitionIndex, TimestampMs
+from raftkafka.model.ids import GenerationId, GroupId, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId
 from tests.compatibility import samples
 from tests.compatibility.formats.kinds import Format
 
 _LENGTHS: Final = Struct(">ii")
 _TOMBSTONE: Final = -1
+_OFFSETS_TOPIC_ID: Final = TopicId(bytes(range(32, 48)))
 
 
 def write_record(record: Any) -> bytes:
     """Length of the key, length of the value, key, value."""
-    key, value = records.encode(record)
+    key, value = records.encode(record, _OFFSETS_TOPIC_ID)
     return _LENGTHS.pack(len(key), _TOMBSTONE if value is None else len(value)) + key + (value or b"")
 
 
@@ -33,7 +34,7 @@ def key_and_value(content: bytes) -> tuple[bytes, bytes | None]:
 def _read_record(content: bytes, _: Any) -> Any:
     key, value = key_and_value(content)
     if (found := codec.decode_key(key)) is None:
-        return records.decode(key, value)
+        return records.decode(key, value, _OFFSETS_TOPIC_ID)
     return found if value is None else replace(found, value=codec.decode_value(found.kind, value))
 
 
@@ -47,6 +48,12 @@ def _records() -> dict[str, Any]:
     )
     return {
         "OffsetRecord": records.OffsetRecord(group_id=group, topic=topic, partition=partition, value=committed),
+        "OffsetRecord, with a topic id": records.OffsetRecord(
+            group_id=group,
+            topic=topic,
+            partition=partition,
+            value=replace(committed, topic_id=TopicId(bytes(range(16)))),
+        ),
         "OffsetRecord, deleted": records.OffsetRecord(group_id=group, topic=topic, partition=partition, value=None),
         "GroupRecord, deleted": records.GroupRecord(group_id=group, value=None),
         "GroupRecord, empty": records.GroupRecord(group_id=group, value=samples.least(records.StoredGroup)),

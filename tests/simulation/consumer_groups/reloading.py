@@ -60,7 +60,12 @@ class Reloader:
         entries = await _read(shard)
         if entries is None:
             return False
-        loaded = LoadedGroups(shard.parts.limits, shard._session_timeout_of)
+        loaded = LoadedGroups(
+            shard.parts.limits,
+            shard._session_timeout_of,
+            live=shard._live,
+            offsets_topic_id=shard.log.partition.topic_partition.topic_id,
+        )
         for key, value, producer_id, commits in compacted(entries, self.random):
             if commits is None:
                 loaded.feed(key, value, producer_id)

@@ -25,7 +25,7 @@ def plan(limit: int = 3, **metadata_by_topic):
     def why_not(topic, _):
         return UNKNOWN if topic.name == "unknown" else E.NONE
 
-    return plan_commit(request(**metadata_by_topic), why_not, metadata_max_bytes=limit, now_ms=1)
+    return plan_commit(request(**metadata_by_topic), why_not, topic_ids={}, metadata_max_bytes=limit, now_ms=1)
 
 
 def codes(response) -> dict:

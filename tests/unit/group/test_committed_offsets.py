@@ -1,4 +1,4 @@
-"""The keys that a group's offsets have in the log: committed, in flight, in a transaction, or of a deleted topic."""
+"""The keys that a group's offsets have in the log: committed, in flight, or in a transaction."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from raftkafka.group.effects import GroupLimits
 from raftkafka.group.offsets import CommittedOffsets
 from raftkafka.group.records import CommittedOffset, OffsetRecord
 from raftkafka.group.table import GroupTable
-from tests.unit.group.pauses import at_first_pause
 
 T0, T1, U0 = ("t", 0), ("t", 1), ("u", 0)
 
@@ -34,7 +33,7 @@ def test_each_kind_of_key_keeps_the_group_and_is_covered_by_a_deletion():
         "committed": (lambda each: each.apply(record(T0)), False),
         "in flight": (lambda each: each.appended([record(T0)]), True),
         "in a transaction": (lambda each: each.hold(7, [record(T0)]), True),
-        "an orphan": (lambda each: (each.apply(record(T0)), each.topic_deleted("t")), False),
+        "dead": (lambda each: (each.apply(record(T0)), each.cancel("t")), False),
     }
     for name, (make, is_changing) in kinds.items():
         offsets = CommittedOffsets()
@@ -53,10 +52,8 @@ def test_a_key_is_listed_and_counted_once(offsets):
 
 def test_a_tombstone_removes_only_its_key_and_the_last_one_leaves_nothing(offsets):
     offsets.apply(record(T0), record(T1), record(U0))
-    offsets.topic_deleted("u")
-    offsets.topic_deleted("never read")
     offsets.apply(record(T0, None), record(T0, None), record(("v", 0), None))
-    assert (visible(offsets), offsets.orphans()) == ({T1: 5}, [U0])
+    assert visible(offsets) == {T1: 5, U0: 5}
     offsets.apply(record(T1, None), record(U0, None))
     assert not offsets
 
@@ -95,19 +92,11 @@ def test_a_deletion_takes_an_offset_out_of_all_open_transactions(offsets):
     assert not offsets
 
 
-def test_a_transaction_does_not_bring_back_an_offset_of_a_deleted_topic(offsets):
+def test_a_transaction_does_not_bring_back_a_cancelled_offset(offsets):
     offsets.hold(7, [record(T0)])
-    offsets.topic_deleted("t")
+    offsets.cancel("t")
     offsets.end_transaction(7, commits=True)
-    assert (visible(offsets), offsets.orphans()) == ({}, [T0])
-
-
-def test_only_orphans_that_no_commit_is_replacing_may_get_a_tombstone(offsets):
-    offsets.apply(record(T0), record(T1), record(U0))
-    offsets.topic_deleted("t")
-    assert (offsets.orphans([T1, U0]), offsets.orphans([])) == ([T1], [])
-    offsets.appended([record(T1)])
-    assert offsets.orphans() == [T0]
+    assert (list(offsets), offsets.corrections([T0])) == ([], [(T0, None)])
 
 
 def test_a_view_has_only_the_wanted_topics_and_hides_only_undecided_offsets(offsets):
@@ -149,41 +138,15 @@ def test_a_transaction_of_any_producer_id_ends_in_all_its_groups_that_still_exis
     assert [visible(each.offsets) for each in table] == [{T0: 5}, {T0: 5}]
 
 
-def test_each_deletion_of_a_topic_hides_the_offsets_of_its_readers(table):
-    reader, other = table.made("reader"), table.made("other")
-    table.commit(other, [record(U0)])
-    for _ in range(2):
-        table.commit(reader, [record(T0)])
-        assert table.topic_deleted("t") == [reader]
-        assert (visible(reader.offsets), visible(other.offsets), table.topics) == ({}, {U0: 5}, ["u"])
-
-
-def test_a_topic_is_listed_until_its_last_reader_is_forgotten(table):
-    first, second = table.made("first"), table.made("second")
-    table.commit(first, [record(T0), record(U0)])
-    table.commit(second, [record(T0)])
-    table.forget(first)
-    assert (table.topics, first in table, second in table, len(table)) == (["t"], False, True, 1)
-
-
 def test_forgetting_a_group_spares_a_new_one_of_its_name(table):
     old = table.made("g")
-    table.commit(old, [record(T0), record(U0)])
-    with at_first_pause(lambda: table.commit(table.made("g"), [record(T0), record(U0)])):
-        table.forget(old)
     table.forget(old)
-    assert (old in table, len(table), sorted(table.topics)) == (False, 1, ["t", "u"])
-
-
-def test_the_deletion_of_a_topic_skips_a_group_that_is_forgotten_during_a_pause(table):
-    first, second = table.made("first"), table.made("second")
-    for group in (first, second):
-        table.commit(group, [record(T0)])
-    with at_first_pause(lambda: table.forget(second)):
-        assert table.topic_deleted("t") == [first]
+    new = table.made("g")
+    table.forget(old)
+    assert (old in table, new in table, len(table)) == (False, True, 1)
 
 
 def test_a_released_table_is_empty(table):
     table.commit(table.made("g"), [record(T0)])
     table.release()
-    assert (len(table), table.topics) == (0, [])
+    assert len(table) == 0

@@ -59,7 +59,9 @@ def commit(offset: int = 5, *, topic: str = "t", metadata: str | None = None, **
 
 
 def planned(request: OffsetCommit, *, metadata_max_bytes: int = 4096, now: Now = NOW) -> CommitPlan:
-    return plan_commit(request, lambda *_: E.NONE, metadata_max_bytes=metadata_max_bytes, now_ms=now.wall_ms)
+    return plan_commit(
+        request, lambda *_: E.NONE, topic_ids={}, metadata_max_bytes=metadata_max_bytes, now_ms=now.wall_ms
+    )
 
 
 def put(group: Group, request: OffsetCommit, now: Now = NOW) -> ErrorCode:
@@ -223,24 +225,6 @@ def test_offsets_of_old_kafkas_expire_when_they_say():
     offsets.apply(OffsetRecord(group_id="g", topic="t", partition=0, value=value))
     assert offsets.expired(now_ms=99, retention_ms=1) == []
     assert offsets.expired(now_ms=100, retention_ms=1000) == [("t", 0)]
-
-
-def test_offsets_of_topics_that_are_gone(group):
-    put(group, commit(topic="t"))
-    put(group, commit(topic="u"))
-    group.offsets.topic_deleted("u")
-    assert (shown(group), len(group.offsets)) == ({"t": 5}, 1)
-    assert [each.topic for each in expiry(group, 0)] == ["u"]
-
-
-@pytest.mark.parametrize("commits", [True, False])
-def test_an_orphan_gets_its_tombstone_only_if_no_transaction_replaces_it(group, commits):
-    put(group, commit())
-    group.offsets.topic_deleted("t")
-    group.offsets.hold(7, planned(commit(1)).records)
-    assert group.offsets.orphans() == []
-    group.offsets.end_transaction(7, commits=commits)
-    assert (shown(group), group.offsets.orphans()) == (({"t": 1}, []) if commits else ({}, [("t", 0)]))
 
 
 def test_a_group_tells_metadata_only_while_it_is_stable(group):

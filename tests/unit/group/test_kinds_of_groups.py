@@ -109,17 +109,15 @@ def test_offsets_are_deleted_only_where_no_member_is_known_or_suspected_to_read(
         assert (decision.error_code, [each.topic for each in decision.records]) == (code, list(deleted)), name
 
 
-def test_only_orphans_expire_while_the_subscriptions_may_change_or_are_unknown():
+def test_nothing_expires_while_the_subscriptions_may_change_or_are_unknown():
     rows = [
-        (consumer(), "vu"),
-        (consumer(epoch=4), "v"),
-        (classic(Watched.joined), "v"),
-        (classic(protocol_type="connect"), "v"),
+        (consumer(), "u"),
+        (consumer(epoch=4), ""),
+        (classic(Watched.joined), ""),
+        (classic(protocol_type="connect"), ""),
     ]
     for membership, expired in rows:
         group = with_offsets(membership)
-        group.offsets.apply(record("v"))
-        group.offsets.topic_deleted("v")
         membership.subscriptions.read()
         assert group.expiry(retention_ms=1, now=LATE) == ([(name, 0) for name in expired], False), membership.state
 

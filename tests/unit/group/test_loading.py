@@ -11,7 +11,6 @@ from raftkafka.group.records import (
     StoredGroup,
     StoredMember,
     encode,
-    topic_tombstone,
 )
 
 NOW = Now(loop_s=1.0, wall_ms=1_000)
@@ -60,9 +59,11 @@ def test_tombstones_leave_nothing():
 
 def test_the_tombstone_of_a_topic_cancels_only_its_earlier_offsets():
     earlier = offset("a", 1), offset("b", 2), offset("b", 3, "u")
-    found = loaded(*earlier, topic_tombstone("t"), offset("a", 4)).groups(NOW)
+    found = loaded(
+        *earlier, OffsetRecord(group_id="", topic="t", partition=-(1 << 31), value=None), offset("a", 4)
+    ).groups(NOW)
     assert {each.group_id: [value.offset for _, value in each.offsets] for each in found} == {"a": [4], "b": [3]}
-    assert [each.offsets.orphans() for each in found] == [[], [("t", 0)]]
+    assert [each.offsets.corrections(each.offsets.places) for each in found] == [[], [(("t", 0), None)]]
 
 
 def test_offsets_outlive_the_record_of_their_group():

@@ -151,7 +151,7 @@ def test_a_record_that_the_next_coordinator_could_not_read_is_refused():
 
 
 def test_no_record_of_a_group_is_taken_for_the_tombstone_of_a_topic():
-    tombstone = records.topic_tombstone("t")
+    tombstone = records.OffsetRecord(group_id="", topic="t", partition=-(1 << 31), value=None)
     assert records.is_topic_tombstone(records.decode(*records.encode(tombstone)))
     for change in ({"partition": 0}, {"group_id": "g"}, {"value": OFFSET.value}):
         assert not records.is_topic_tombstone(replace(tombstone, **change)), change

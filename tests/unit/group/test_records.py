@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
@@ -122,6 +124,27 @@ def test_groups_of_older_kafkas_are_read():
 
 OFFSET_VALUE_4 = "0004000000000000002a00000005036d650000018bcfe56800"
 TOPIC_ID_TAG = "010010" + "ab" * 16
+OWN_TAGS = "020010" + "ab" * 16 + "7f04" + "cd" * 4
+OFFSETS_TOPIC_ID = b"\xcd" * 16
+WITH_ID = replace(OFFSET, value=replace(OFFSET.value, topic_id=b"\xab" * 16))
+
+
+def test_an_offset_with_a_topic_id_has_version_4():
+    assert encode(WITH_ID, OFFSETS_TOPIC_ID) == (bytes.fromhex(OFFSET_KEY), bytes.fromhex(OFFSET_VALUE_4 + OWN_TAGS))
+
+
+@pytest.mark.parametrize("metadata", ["", "x" * 126, "x" * 127, "ü" * 16_383], ids=len)
+def test_a_topic_id_counts_only_in_the_topic_to_which_it_was_written(metadata):
+    record = replace(WITH_ID, value=replace(WITH_ID.value, metadata=metadata))
+    raw = encode(record, OFFSETS_TOPIC_ID)
+    assert decode(*raw, OFFSETS_TOPIC_ID) == record
+    assert decode(*raw, b"another cluster.").value == replace(OFFSET.value, metadata=metadata)
+
+
+def test_a_topic_id_that_kafka_has_written_does_not_count():
+    assert decode(bytes.fromhex(OFFSET_KEY), bytes.fromhex(OFFSET_VALUE_4 + TOPIC_ID_TAG), OFFSETS_TOPIC_ID) == OFFSET
+
+
 GROUP_VALUE_4 = (
     "0004"
     "09636f6e73756d6572"

@@ -25,6 +25,7 @@ from raftkafka.broker.jobs import runner
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.effects import GroupLimits, Now
 from raftkafka.group.group import Group
+from raftkafka.group.live_topics import LiveTopics
 from raftkafka.group.loading import LoadedGroups
 from raftkafka.group.partition_of import partition_of
 from raftkafka.group.share.membership import ShareMembership
@@ -79,7 +80,8 @@ async def _replay(
     reader: BackupReader, prefix: str, point: Point, key: TopicIdPartition
 ) -> tuple[LoadedGroups, list[str]]:
     """Load one saved partition of `__consumer_offsets`, as its coordinator would. Also return what is damaged."""
-    groups = LoadedGroups(GroupLimits(), None, lambda _: 0)
+    live = LiveTopics(lambda: point.image.topic_ids, point.image.topic_ids)
+    groups = LoadedGroups(GroupLimits(), None, lambda _: 0, live=live, offsets_topic_id=key.topic_id)
     gaps = []
     wanted = [(None, piece) async for piece in reader.pieces(prefix, key, point.trails[key], 0)]
     async with aclosing(downloaded(reader, wanted)) as arriving:

@@ -69,7 +69,11 @@ def _commit_offsets(services: Services, shard: GroupShard, restored: GroupPositi
     for position in restored.positions:
         topic = _restoring_topic(services, position)
         committed = CommittedOffset(
-            offset=position.offset, leader_epoch=COPIED_EPOCH, metadata=position.metadata, commit_timestamp_ms=now_ms
+            offset=position.offset,
+            leader_epoch=COPIED_EPOCH,
+            metadata=position.metadata,
+            commit_timestamp_ms=now_ms,
+            topic_id=topic.topic_id,
         )
         records.append(
             OffsetRecord(group_id=restored.group_id, topic=topic.name, partition=position.partition, value=committed)

@@ -103,7 +103,11 @@ class OffsetCopier:
         commit = OffsetCommit(group_id=copied.group_id, topics=tuple(topics))
         # The source has accepted the metadata. Without its offset, the group would skip or repeat records.
         plan = plan_commit(
-            commit, lambda *_: ErrorCode.NONE, metadata_max_bytes=STRING_MAX_BYTES, now_ms=self._clock.now_ms()
+            commit,
+            lambda *_: ErrorCode.NONE,
+            topic_ids=self._store.image.topic_ids,
+            metadata_max_bytes=STRING_MAX_BYTES,
+            now_ms=self._clock.now_ms(),
         )
         encoded = shard.log.encoded(plan.records)
         for topic in copied.topics:

@@ -29,5 +29,6 @@ async def test_a_group_gets_its_offsets_only_if_all_are_in_partitions_that_are_b
     services = SimpleNamespace(store=cluster, groups=os_world.groups, clock=os_world.clock)
     response = await store_positions(services, RestoreGroups(broker_id=1, groups=tuple(groups)))
     assert response.error_codes == (ErrorCode.NONE, *[ErrorCode.UNKNOWN_TOPIC_ID] * 3)
+    os_world.groups.parts.catalog.image = cluster.image
     stored = [os_world.groups.shard_of(each).parts.group(each).offsets.get("closed", 0) for each in ("sound", "late")]
     assert [each and each.offset for each in stored] == [7, None]

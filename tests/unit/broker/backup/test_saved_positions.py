@@ -102,6 +102,16 @@ async def test_an_offset_that_an_operator_has_set_beyond_a_whole_log_stays(here)
     assert billing.positions[0].offset == 99
 
 
+async def test_only_offsets_of_the_saved_topic_are_restored_and_none_of_an_earlier_one_of_its_name(here):
+    rows = []
+    for group, topic_id in (("current", SAVED.topic_id), ("earlier", b"e" * 16)):
+        value = records.CommittedOffset(offset=7, commit_timestamp_ms=1, topic_id=topic_id)
+        record = records.OffsetRecord(group_id=group, topic="orders", partition=0, value=value)
+        rows.append((*records.encode(record, topic(OFFSETS_TOPIC).topic_id), 1, ()))
+    (found,) = await read(here, here.log(bytes(encode_records(rows))))
+    assert (found.group_id, found.positions[0].topic_id) == ("current", NEW_ID)
+
+
 async def test_no_transaction_is_taken_for_committed_if_its_marker_may_be_lost(here):
     log = here.log(commit("billing", 7) + commit("billing", 8, producer_id=1), commit("billing", 9))
     here.remove(log, 1)

@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 from itertools import count
 
 import pytest
 
 from raftkafka.broker.groups import offset_writer
 from raftkafka.broker.groups.journal import Journal
-from raftkafka.broker.turns import in_slices
 from raftkafka.group.classic.restoring import restored
 from raftkafka.group.effects import GroupLimits, GroupState, Now
+from raftkafka.group.live_topics import LiveTopics
 from raftkafka.group.loading import LoadedGroups
 from raftkafka.group.records import CommittedOffset, GroupRecord, OffsetRecord, StoredGroup, StoredMember, decode
 from raftkafka.model.api.committed_offsets import OffsetDelete, OffsetDeleteTopic
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.settings.values import GroupSettings
 from tests.unit.broker.coordinators.scripted import ScriptedPartition, in_pause, settled
 
@@ -23,6 +25,7 @@ E = ErrorCode
 LIMITS = GroupLimits(min_session_timeout_ms=1, max_session_timeout_ms=9, initial_rebalance_delay_ms=0, max_size=9)
 RETENTION_MS = 100
 ALL = [0, 1, 2, 3, 4]
+LONG_NAMES = [each * 249 for each in "abcd"]
 READS_T = StoredMember(
     member_id="m",
     client_id="",
@@ -38,18 +41,20 @@ class Offsets(ScriptedPartition):
     def __init__(self):
         super().__init__()
         self.now_ms = 0
+        self.topic_ids = {name: name.encode()[:1] * 16 for name in ("t", "u", "v", *LONG_NAMES)}
         self.load()
 
     def now(self):
         return Now(loop_s=0, wall_ms=self.now_ms)
 
     def loaded(self):
-        loading = LoadedGroups(LIMITS)
+        loading = LoadedGroups(LIMITS, live=LiveTopics(lambda: self.topic_ids, self.at_takeover))
         for row in self.rows:
             loading.feed(*row)
         return loading.groups(self.now())
 
     def load(self):
+        self.at_takeover = dict(self.topic_ids)
         self.groups, self.coordinated = self.loaded(), self.coordinator_log()
         self.journal = Journal(self.coordinated, timeout_s=5)
         settings = GroupSettings(offsets_retention_ms=RETENTION_MS)
@@ -57,8 +62,9 @@ class Offsets(ScriptedPartition):
             log=self.coordinated, journal=self.journal, groups=self.groups, settings=settings, now=self.now
         )
 
-    def send(self, partitions=ALL, topic="t", group="g"):
-        value, codes = CommittedOffset(offset=5, commit_timestamp_ms=self.now_ms), []
+    def send(self, partitions=ALL, topic="t", group="g", **fields):
+        fields = {"offset": 5, "topic_id": self.topic_ids[topic]} | fields
+        value, codes = CommittedOffset(commit_timestamp_ms=self.now_ms, **fields), []
         records = [OffsetRecord(group_id=group, topic=topic, partition=each, value=value) for each in partitions]
         self.writer.commit(self.groups.made(group), records, self.coordinated.encoded(records), None, codes.append)
         return codes
@@ -68,6 +74,10 @@ class Offsets(ScriptedPartition):
         await settled()
         (code,) = codes
         return code
+
+    def recreate(self, *topics):
+        self.topic_ids |= {name: b"new" + self.topic_ids[name][:-3] for name in topics}
+        self.writer.topics_deleted(set(topics))
 
     def restore(self, *members):
         stored = StoredGroup(protocol_type="consumer", generation=1, protocol="range", leader="m", members=members)
@@ -290,72 +300,112 @@ async def test_a_group_that_vanishes_in_a_pause_gets_no_tombstone():
 # Deleted topics
 
 
-async def test_deleted_topics_get_one_tombstone_each_and_then_one_for_each_offset(offsets):
+async def test_each_offset_of_a_deleted_topic_gets_one_tombstone(offsets):
     for topic in "uv":
         await offsets.store([0], topic)
     written = len(offsets.rows)
     for _ in range(2):
-        offsets.writer.topics_deleted({"t", "u", "without offsets"})
+        offsets.recreate("t", "u")
+        expire(offsets)
         assert (await offsets.kept(), offsets.keys) == ([], [("v", 0)])
-        expire(offsets)
-        assert len(offsets.rows) == written + 2 + len(ALL) + 1
+        assert len(offsets.rows) == written + len(ALL) + 1
 
 
-async def test_a_refused_tombstone_of_a_topic_refuses_the_commit_that_must_follow_it(offsets):
-    offsets.codes = [E.NOT_ENOUGH_REPLICAS]
-    offsets.writer.topics_deleted({"t"})
-    assert await offsets.store([0], "u") is E.NONE
-    offsets.codes = [E.NOT_ENOUGH_REPLICAS]
-    assert await offsets.store([7], group="new") is E.COORDINATOR_NOT_AVAILABLE
-    assert (await offsets.kept(), offsets.groups.get("new")) == (ALL, None)
-    expire(offsets)
-    assert await offsets.kept() == []
+async def test_refused_tombstones_are_tried_again_and_hold_up_no_commit(offsets):
+    offsets.refusal = E.NOT_ENOUGH_REPLICAS
+    offsets.recreate("t")
+    assert (await offsets.kept(), len(offsets.keys)) == ([], len(ALL))
+    offsets.refusal = E.NONE
+    assert await offsets.store([1]) is E.NONE
+    await asyncio.sleep(offset_writer.RETRY_S)
+    assert (await offsets.kept(), offsets.keys) == ([1], [("t", 1)])
 
 
-async def test_a_topics_tombstone_that_is_appended_counts_even_if_the_lease_ends(offsets):
+async def test_an_offset_that_is_in_flight_when_its_topic_is_deleted_gets_a_tombstone(offsets):
     offsets.is_held = True
-    offsets.writer.topics_deleted({"t"})
-    offsets.has_lease = False
-    offsets.commit()
-    assert await offsets.kept() == []
-
-
-async def test_a_commit_that_overtakes_the_removal_of_its_topic_stays(offsets):
-    def recreate():
-        offsets.writer.topics_deleted({"t"})
-        offsets.send([0])
-
-    await in_slices(recreate)
-    assert (await offsets.kept(), offsets.keys) == ([0], [("t", 0)])
-    offsets.writer.topics_deleted({"t"})
-    assert await offsets.kept() == []
-
-
-async def test_a_commit_in_a_pause_between_the_tombstones_of_topics_stays(offsets):
-    await offsets.store([0], "v")
-    await offsets.store([0], "u")
-    offsets.codes = [E.NOT_ENOUGH_REPLICAS] * 2
-    offsets.writer.topics_deleted({"t", "u", "v"})
-    with in_pause(0, lambda: offsets.send([1], "v")):
-        expire(offsets)
-    assert await offsets.kept("v") == [1]
-
-
-async def test_the_next_coordinator_writes_the_missing_tombstones_of_a_deleted_topic(offsets):
-    offsets.is_held = True
-    offsets.writer.topics_deleted({"t"})
-    offsets.writer.close()
+    offsets.send([7])
+    offsets.recreate("t")
+    await settled()
     offsets.is_held = False
     offsets.commit()
+    assert (await offsets.kept(), offsets.keys) == ([], [])
+
+
+async def test_a_commit_to_the_new_topic_in_a_pause_of_the_search_stays():
+    def refused_at_first(offsets):
+        offsets.now_ms = 0
+        offsets.topic_ids["t"] = b"n" * 16
+
+    async for offsets, _, _ in interrupted(expire, lambda each: each.send([4]), prepare=refused_at_first):
+        assert (await offsets.kept(), offsets.keys) == ([4], [("t", 4)])
+
+
+@pytest.mark.parametrize("is_retrying", [False, True])
+async def test_the_next_coordinator_writes_the_tombstones_that_a_closed_one_has_not(offsets, is_retrying):
+    if is_retrying:
+        offsets.codes = [E.NOT_ENOUGH_REPLICAS]
+        offsets.recreate("t")
+        await settled()
+    offsets.writer.close()
+    offsets.recreate("t")
+    await asyncio.sleep(2 * offset_writer.RETRY_S)
     assert (await offsets.kept(), len(offsets.keys)) == ([], len(ALL))
     offsets.load()
     assert (await offsets.kept(), offsets.keys) == ([], [])
 
 
-async def test_a_closed_shard_ends_no_topic(offsets):
-    offsets.writer.close()
-    offsets.writer.topics_deleted({"t"})
+# Offsets without a topic id
+
+
+async def of_earlier_release(**fields):
+    """A coordinator that has loaded such offsets, and has been refused their ids."""
+    offsets = Offsets()
+    await offsets.store(topic_id=NO_TOPIC_ID, **fields)
+    offsets.refusal = E.NOT_ENOUGH_REPLICAS
+    offsets.load()
+    await settled()
+    offsets.refusal = E.NONE
+    return offsets
+
+
+async def test_offsets_get_their_topic_id_once_and_keep_the_rest():
+    offsets = await of_earlier_release(metadata="m" * 4_000, leader_epoch=3)
+    offsets.config.message_max_bytes, offsets.now_ms = 5_000, 1
+    await asyncio.sleep(offset_writer.RETRY_S)
     assert await offsets.kept() == ALL
+    expire(offsets)
+    before, after = [[decode(*row).value for row in rows] for rows in (offsets.rows[:5], offsets.rows[5:])]
+    assert after == [replace(each, topic_id=b"t" * 16) for each in before]
+    offsets.topic_ids["t"] = b"n" * 16
+    offsets.load()
+    assert await offsets.kept() == []
+
+
+async def test_offsets_that_still_lack_their_id_go_with_their_topic():
+    offsets = await of_earlier_release()
+    offsets.recreate("t")
+    assert await offsets.kept() == []
+    await asyncio.sleep(offset_writer.RETRY_S)
+    assert (await offsets.kept(), offsets.keys) == ([], [])
+
+
+async def test_an_offset_with_its_id_does_not_undo_a_commit_or_a_deletion_in_flight():
+    offsets = await of_earlier_release()
+    offsets.is_held = True
+    offsets.send([0], offset=6)
+    offsets.delete([1])
+    await asyncio.sleep(offset_writer.RETRY_S + 0.1)
+    offsets.commit()
+    assert await offsets.kept() == [0, 2, 3, 4]
+    assert offsets.loaded().get("g").offsets.get("t", 0).offset == 6
+
+
+async def test_no_correction_follows_the_deletion_of_the_group():
+    offsets = await of_earlier_release()
+    offsets.is_held = True
+    offsets.groups.get("g").membership.die()
+    await asyncio.sleep(offset_writer.RETRY_S + 0.1)
+    assert len(offsets.rows) == len(ALL)
 
 
 # Sizes
@@ -365,7 +415,7 @@ async def test_a_closed_shard_ends_no_topic(offsets):
 @pytest.mark.parametrize(("group", "batch_max_bytes"), [("g" * 30_000, 100_000), ("g", 600)], ids=["id", "limit"])
 async def test_offsets_that_were_committed_in_several_batches_can_be_removed(monkeypatch, way, group, batch_max_bytes):
     monkeypatch.setattr(offset_writer, "RECORDS_PER_BATCH", 500)
-    offsets, topics = Offsets(), [each * 249 for each in "abcd"]
+    offsets, topics = Offsets(), LONG_NAMES
     offsets.config.message_max_bytes = batch_max_bytes
     for topic in topics:
         assert await offsets.store([0], topic, group) is E.NONE
@@ -379,6 +429,6 @@ async def test_offsets_that_were_committed_in_several_batches_can_be_removed(mon
     elif way == "expiry":
         expire(offsets)
     else:
-        offsets.writer.topics_deleted(set(topics))
+        offsets.recreate(*topics)
     await settled()
     assert offsets.keys == ([] if way == "group" else [("t", 0)])

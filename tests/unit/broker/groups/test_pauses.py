@@ -10,7 +10,7 @@ import pytest
 from raftkafka.broker.turns import in_slices
 from raftkafka.group import records
 from raftkafka.group.effects import GroupState
-from raftkafka.group.records import OffsetRecord, is_topic_tombstone
+from raftkafka.group.records import OffsetRecord
 from raftkafka.metadata.commands import CreateTopic, DeleteTopic
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
@@ -58,7 +58,7 @@ def codes(answer) -> set[ErrorCode]:
 
 
 def in_the_log(broker: Broker) -> dict:
-    """The offsets that a reader finds which knows nothing about the tombstones of topics."""
+    """The offsets that a reader finds which knows nothing about topic ids."""
     last = {(each.group_id, each.topic): each.value for each in broker.logged() if isinstance(each, OffsetRecord)}
     return {key: value.offset for key, value in last.items() if value is not None}
 
@@ -74,7 +74,7 @@ async def test_a_deleted_topic_leaves_many_groups_in_slices(world, broker):
     log = broker.partition.log
     before = log.log_end_offset
     recreate(world, "t")
-    assert await largest_step(lambda: log.log_end_offset - before, 1 + len(GROUPS)) < STEP_MAX
+    assert await largest_step(lambda: log.log_end_offset - before, len(GROUPS)) < STEP_MAX
     assert in_the_log(broker) == {}
 
 
@@ -92,7 +92,7 @@ async def test_a_new_topic_of_the_same_name_has_only_its_own_offsets(world, brok
     assert [broker.shown(each) for each in GROUPS[-2:]] == [{}, {"t": 1}]
 
 
-async def test_a_refused_tombstone_of_a_topic_precedes_the_next_commit(world, broker):
+async def test_offsets_of_a_deleted_topic_are_hidden_even_if_their_tombstones_are_refused(world, broker):
     await broker.committed(5, group="old")
     world.lease = False
     recreate(world, "t")
@@ -115,7 +115,7 @@ async def test_a_topic_without_offsets_costs_no_record(world, broker):
     await broker.committed(5)
     recreate(world, "u")
     await asyncio.sleep(1)
-    assert not any(is_topic_tombstone(each) for each in broker.logged())
+    assert len(broker.logged()) == 1
 
 
 async def test_a_commit_is_refused_if_its_topic_is_deleted_in_a_pause(world, broker):

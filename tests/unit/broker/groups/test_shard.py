@@ -283,8 +283,8 @@ async def test_a_damaged_log_loads_nothing(node, monkeypatch):
     assert node.fetch().error_code is E.NOT_COORDINATOR
 
 
-@pytest.mark.parametrize("stage", ["commit", "read", "check of topics"])
-async def test_a_shard_that_is_closed_before_it_serves_never_does(world, node, loading, stage):
+@pytest.mark.parametrize("stage", ["commit", "read", "end of transactions"])
+async def test_a_shard_that_is_closed_before_it_serves_never_does(world, node, loading, stage, monkeypatch):
     if stage == "commit":
         world.disk.gate.clear()
     node.commit(5)
@@ -293,8 +293,9 @@ async def test_a_shard_that_is_closed_before_it_serves_never_does(world, node, l
     node.take_over()
     await settled()
     shard = node.shard
-    if stage == "check of topics":
-        world.groups.parts.catalog.shape = lambda _: world.groups.stop()
+    if stage == "end of transactions":
+        shard.transaction_ended(7, commits=True)
+        monkeypatch.setattr("raftkafka.group.table.GroupTable.end_transaction", lambda *_, **__: world.groups.stop())
     else:
         world.groups.stop()
     world.disk.gate.set()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -10,7 +11,7 @@ from raftkafka.broker.handlers.groups import GroupsHandler
 from raftkafka.broker.membership.catch_up import APPLY_MAX_S, CatchUp
 from raftkafka.broker.requests.readiness import LOGS_WAIT_S, METADATA_WAIT_S, START_WAIT_S, Readiness
 from raftkafka.model.api.cluster import ApiVersions, DescribeQuorum, DescribeQuorumResponse, Metadata
-from raftkafka.model.api.committed_offsets import OffsetFetch, OffsetFetchGroup
+from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetFetch, OffsetFetchGroup
 from raftkafka.model.api.configs import AlterConfigs
 from raftkafka.model.api.groups import ListGroups
 from raftkafka.model.api.produce import Produce, ProducePartition
@@ -20,6 +21,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.topics import OFFSETS_TOPIC
+from raftkafka.ports.consensus import OutcomeUnknownError
 
 CLIENT = RequestContext(listener="PLAINTEXT", client_address="test")
 NODE = RequestContext(listener="PLAINTEXT", client_address="test", node_id=2)
@@ -211,3 +213,33 @@ async def test_groups_are_not_listed_as_complete_before_their_log_is_open(world,
     assert groups.list_groups(CLIENT, ListGroups()).error_code is ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     slow_disk.set()
     await world.until(lambda: groups.list_groups(CLIENT, ListGroups()).error_code is ErrorCode.NONE)
+
+
+async def test_a_commit_from_outside_a_group_waits_for_entries_that_this_node_has_yet_to_apply(
+    world, readiness, monkeypatch
+):
+    await world.leading(OFFSETS_TOPIC)
+    world.committed = world.consensus.index + 1
+    outside, member = [OffsetCommit(group_id="g", generation_id=each, topics=()) for each in (-1, 1)]
+    monkeypatch.setattr(CatchUp, "has_unapplied", False)
+    assert await waited_s(readiness, outside) == 0
+    monkeypatch.setattr(CatchUp, "has_unapplied", True)
+    later(1, lambda: world.create("orders", 1))
+    assert [await waited_s(readiness, each) for each in (member, outside)] == [0, 1]
+
+
+async def test_metadata_is_confirmed_only_once_it_has_all_that_the_controller_has_committed(world, readiness):
+    catch_up = readiness._catch_up
+    world.committed = world.consensus.index + 1
+    assert (await catch_up.confirm(), catch_up.may_help) == (False, False)
+    later(1, lambda: world.create("orders", 1))
+    assert await catch_up.confirm(), "a failure is no reason not to ask"
+    world.consensus.leader_id = None
+    assert not await catch_up.confirm()
+
+
+async def test_a_controller_confirms_its_metadata_only_while_a_majority_follows_it(world, readiness, monkeypatch):
+    world.consensus.elect(1)
+    assert await readiness._catch_up.confirm()
+    monkeypatch.setattr(world.consensus, "confirm_leadership", AsyncMock(side_effect=OutcomeUnknownError("cut off")))
+    assert not await readiness._catch_up.confirm()

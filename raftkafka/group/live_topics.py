@@ -1,0 +1,44 @@
+"""Decides whether an offset belongs to the topic that has its name now.
+
+Layer 1, pure. An offset is *live* while the topic in which it was committed exists, and *dead* from then on. Invariant:
+the metadata here is at least as new as that of every earlier coordinator of the log when it wrote its last offset
+(`broker/groups/coordinator.py`). An id that it lacks is therefore that of a deleted topic, and never of a newer one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Final
+
+from raftkafka.model.ids import NO_TOPIC_ID, TopicId
+
+DELETED_TOPIC_ID: Final = TopicId(b"\xff" * 16)
+"""In memory, the id of an offset that the tombstone of its topic has cancelled."""
+
+
+class LiveTopics:
+    """An offset without an id comes from an earlier release or from Kafka. It belongs to the topic that had its name when
+    the coordinator took over.
+
+    `current` returns the ids of the topics by their names, and `at_takeover` has those of that moment.
+    """
+
+    def __init__(self, current: Callable[[], Mapping[str, TopicId]], at_takeover: Mapping[str, TopicId]) -> None:
+        self._current = current
+        self._at_takeover = at_takeover
+
+    def ids(self, topic: str) -> tuple[TopicId, ...]:
+        """The ids that the live offsets of this name may have. The first is the topic's own."""
+        topic_id = self._current().get(topic)
+        if topic_id is None:
+            return ()
+        return (topic_id, NO_TOPIC_ID) if self._at_takeover.get(topic) == topic_id else (topic_id,)
+
+
+class _WithoutMetadata(LiveTopics):
+    def ids(self, topic: str) -> tuple[TopicId, ...]:
+        return (NO_TOPIC_ID,)
+
+
+WITHOUT_METADATA: Final[LiveTopics] = _WithoutMetadata(dict, {})
+"""For groups outside a cluster, where only the offsets without an id can be told to be live."""
