@@ -102,7 +102,6 @@ class Followed:
 
     def _start_afresh(self, key: TopicIdPartition) -> None:
         self.pausing.end(key)
-        self.offered.discard(key)
         self.end_refusals(key)
         self.touched[key] = None
 
@@ -115,6 +114,7 @@ class Followed:
     def end_refusals(self, key: TopicIdPartition) -> None:
         """The partition has made progress, or starts afresh."""
         self.refusals.pop(key, None)
+        self.offered.discard(key)
         self._end_problem(key)
 
     def _end_problem(self, key: TopicIdPartition) -> None:
