@@ -1,7 +1,8 @@
 """Loads a capture into a running cluster on this machine, for `rk up --load` and for tests.
 
 Layer 5. A producer cannot choose offsets or append times. So the loader stages segment files in the log directories and then creates
-the topics, whose logs start from those files (docs/adr/0032). Invariant: an existing topic is never touched.
+the topics, whose logs start from those files (docs/adr/0032). Invariants: an existing topic is never touched; no topic is created
+before every node has all its files. So `serve` can be repeated after an interruption, as long as the staged files stay.
 """
 
 from __future__ import annotations
@@ -9,7 +10,8 @@ from __future__ import annotations
 import asyncio
 import shutil
 from asyncio.tasks import sleep
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from itertools import takewhile
 from pathlib import Path
 from typing import Final, Unpack
@@ -56,12 +58,22 @@ async def load(
     Raises:
         CaptureError: a topic exists already, the file has changed, or the disk or the cluster refused.
     """
-    try:
+    with loading_errors(capture):
         async with Admin(bootstrap, client_id=CLIENT_ID, **security) as admin:
             if existing := await admin.known_topics(capture.topics):
                 raise CaptureError(f"cannot load {capture.path}: topic {existing[0].name!r} already exists")
-            await _create_topics(admin, capture, log_dirs)
-            await _commit(admin, capture)
+            try:
+                await stage(capture, log_dirs)
+                await serve(admin, capture, log_dirs, topics=list(capture.topics))
+            finally:
+                remove_staged(log_dirs)
+
+
+@contextmanager
+def loading_errors(capture: Capture) -> Iterator[None]:
+    """Turn the failures of `stage` and `serve` into CaptureError."""
+    try:
+        yield
     except TimeoutError:
         raise CaptureError(f"cannot load {capture.path}: the logs were not ready within {TIMEOUT_S} s") from None
     except (ApiError, CorruptionError, OSError) as error:
@@ -82,16 +94,14 @@ def loaded_configs(topic: CapturedTopic) -> dict[str, str]:
     return configs
 
 
-async def _create_topics(admin: Admin, capture: Capture, log_dirs: Mapping[int, Path]) -> None:
-    _remove_staged(log_dirs)
-    try:
-        await _stage(capture, log_dirs)
-        await admin.create_topics([_new_topic(each, sorted(log_dirs)) for each in capture.topics.values()])
-        async with asyncio.timeout(TIMEOUT_S):
-            while _is_staged(log_dirs) or not await _is_readable(admin, capture):
-                await sleep(_POLL_S)
-    finally:
-        _remove_staged(log_dirs)
+async def serve(admin: Admin, capture: Capture, log_dirs: Mapping[int, Path], *, topics: Sequence[str]) -> None:
+    """Create these `topics` of a staged capture, wait until all its records are readable, and commit its offsets."""
+    if topics:
+        await admin.create_topics([_new_topic(capture.topics[each], sorted(log_dirs)) for each in topics])
+    async with asyncio.timeout(TIMEOUT_S):
+        while _has_files_left(log_dirs) or not await _is_readable(admin, capture):
+            await sleep(_POLL_S)
+    await _commit(admin, capture)
 
 
 def _replicas(partition: int, nodes: Sequence[int]) -> tuple[NodeId, ...]:
@@ -106,7 +116,9 @@ def _new_topic(topic: CapturedTopic, nodes: Sequence[int]) -> NewTopic:
     )
 
 
-async def _stage(capture: Capture, log_dirs: Mapping[int, Path]) -> None:
+async def stage(capture: Capture, log_dirs: Mapping[int, Path]) -> None:
+    """Write the files from which the nodes start the logs. None of the topics may exist."""
+    remove_staged(log_dirs)
     for directory in log_dirs.values():
         (directory / _UNFINISHED).mkdir()
     frames = read_frames(capture.path)
@@ -125,12 +137,17 @@ async def _stage(capture: Capture, log_dirs: Mapping[int, Path]) -> None:
         (directory / _UNFINISHED).rename(directory / STAGED_DIRECTORY)
 
 
-def _is_staged(log_dirs: Mapping[int, Path]) -> bool:
+def is_staged(log_dirs: Mapping[int, Path]) -> bool:
+    """True from the end of `stage` until `remove_staged`."""
+    return all((directory / STAGED_DIRECTORY).is_dir() for directory in log_dirs.values())
+
+
+def _has_files_left(log_dirs: Mapping[int, Path]) -> bool:
     """True until every replica has taken its files."""
     return any(any((directory / STAGED_DIRECTORY).iterdir()) for directory in log_dirs.values())
 
 
-def _remove_staged(log_dirs: Mapping[int, Path]) -> None:
+def remove_staged(log_dirs: Mapping[int, Path]) -> None:
     for directory in log_dirs.values():
         for name in (_UNFINISHED, STAGED_DIRECTORY):
             shutil.rmtree(directory / name, ignore_errors=True)

@@ -94,6 +94,7 @@ def up(
         raise StartupError(
             f"{directory} has a cluster of {there} nodes: start it with --nodes {there}, or choose another --data-dir"
         )
+    captures = _captures(directory, capture, grows=0 < there < nodes)
     places = plan(directory, consecutive_ports(nodes, port, http_port))
     secure = secure or security.is_secured(directory)
     options = "--port and --http-port"
@@ -132,8 +133,8 @@ def up(
             if len(voters) < nodes:
                 _grow(places, there, security.client_options(directory) if secure else {})
                 prepare(directory, places, more=more, has_store=True, keeps_edits=True)
-            if capture is not None:
-                _load(capture, directory, places, security.client_options(directory) if secure else {})
+            for each in captures:
+                _load(each, directory, places, security.client_options(directory) if secure else {})
             _print_addresses(places)
             if secure:
                 security.print_settings(directory, places)
@@ -156,6 +157,22 @@ def _grow(places: Sequence[NodePlace], before: int, options: dict[str, Any]) -> 
         f"the cluster has grown from {before} to {len(places)} nodes"
         + (f"; {copied} partitions are being copied to the new ones" if copied else "")
     )
+
+
+def _captures(directory: Path, given: Capture | None, *, grows: bool) -> list[Capture]:
+    """The captures to load. One whose load was interrupted comes first, because its topics may lack records."""
+    from raftkafka.cli.up.unfinished_load import UnfinishedLoad
+    from raftkafka.model.errors import StartupError
+
+    captures = [] if given is None else [given]
+    if (unfinished := UnfinishedLoad(directory).capture(given)) is None:
+        return captures
+    if grows:
+        raise StartupError(
+            f"the load of {unfinished.path} was interrupted; run rk up without --nodes first, to finish it"
+        )
+    say(f"the load of {unfinished.path} was interrupted, and goes on now")
+    return captures if unfinished is given else [unfinished, *captures]
 
 
 def _load(capture: Capture, directory: Path, places: Sequence[NodePlace], options: dict[str, Any]) -> None:

@@ -1,4 +1,8 @@
-"""`rk up --load`: loads a capture once, so that the same command can start the cluster again. Layer 5."""
+"""`rk up --load`: loads a capture once, so that the same command can start the cluster again.
+
+Layer 5. Invariant: the note of an unfinished load and the staged files stay until all records and offsets are there, so
+the next `rk up` can finish a load that was interrupted at any step.
+"""
 
 from __future__ import annotations
 
@@ -7,28 +11,53 @@ from pathlib import Path
 from typing import Any
 
 from raftkafka.capture.contents import Capture, CaptureError
-from raftkafka.capture.loading import CLIENT_ID, load
+from raftkafka.capture.loading import CLIENT_ID, is_staged, loading_errors, remove_staged, serve, stage
 from raftkafka.cli.output import line
 from raftkafka.cli.up.layout import NodePlace
+from raftkafka.cli.up.unfinished_load import UnfinishedLoad
 from raftkafka.client.admin.admin import Admin
+from raftkafka.model.errors import ApiError, CorruptionError
 
 
 async def load_once(capture: Capture, directory: Path, places: Sequence[NodePlace], options: Mapping[str, Any]) -> None:
     """Load the capture unless an earlier run has done so. `options` are those of the client. Raises CaptureError."""
-    mark, bootstrap = directory / f"capture-{capture.checksum:08x}.loaded", places[0].address
-    async with Admin(bootstrap, client_id=CLIENT_ID, **options) as admin:
-        # Topic ids distinguish the loaded topics from later ones of the same names.
-        async def topic_ids() -> dict[str, str]:
-            return {each.name: each.topic_id.hex() for each in await admin.known_topics(capture.topics)}
+    with loading_errors(capture):
+        async with Admin(places[0].address, client_id=CLIENT_ID, **options) as admin:
+            await _load(admin, capture, directory, {each.node_id: each.directory for each in places})
 
-        existing = await topic_ids()
+
+async def _load(admin: Admin, capture: Capture, directory: Path, log_dirs: Mapping[int, Path]) -> None:
+    mark, unfinished = directory / f"capture-{capture.checksum:08x}.loaded", UnfinishedLoad(directory)
+
+    # Topic ids distinguish the loaded topics from later ones of the same names.
+    async def topic_ids() -> dict[str, str]:
+        return {each.name: each.topic_id.hex() for each in await admin.known_topics(capture.topics)}
+
+    def clean_up() -> None:
+        remove_staged(log_dirs)
+        unfinished.end()
+
+    existing = await topic_ids()
+    if existing and mark.exists() and set(mark.read_text(encoding="ascii").split()) == set(existing.values()):
+        clean_up()
+        line(f"{capture.path} is already loaded; to start over, choose another --data-dir")
+        return
+    if existing and not (unfinished.exists() and is_staged(log_dirs)):
+        clean_up()
+        raise CaptureError(
+            f"cannot load {capture.path}: topic {min(existing)!r} already exists in {directory}; choose another --data-dir"
+        )
+    try:
         if not existing:
-            await load(capture, bootstrap, {each.node_id: each.directory for each in places}, **options)
-            mark.write_text("\n".join((await topic_ids()).values()), encoding="ascii")
-            line(f"loaded {capture.summary} from {capture.path}")
-        elif mark.exists() and set(mark.read_text(encoding="ascii").split()) == set(existing.values()):
-            line(f"{capture.path} is already loaded; to start over, choose another --data-dir")
-        else:
-            raise CaptureError(
-                f"cannot load {capture.path}: topic {min(existing)!r} already exists in {directory}; choose another --data-dir"
-            )
+            unfinished.begin(capture)
+            await stage(capture, log_dirs)
+        await serve(admin, capture, log_dirs, topics=[each for each in capture.topics if each not in existing])
+    except (ApiError, CaptureError, CorruptionError, OSError) as error:
+        # A failure that has created no topic leaves nothing to finish. After a time-out, the topics may still come.
+        may_come = isinstance(error, ApiError) and error.code.retriable
+        if not may_come and not await topic_ids():
+            clean_up()
+        raise
+    mark.write_text("\n".join((await topic_ids()).values()), encoding="ascii")
+    clean_up()
+    line(f"loaded {capture.summary} from {capture.path}")
