@@ -145,7 +145,9 @@ async def test_a_verification_names_the_backup_that_it_has_checked(tmp_path):
     async with Cluster(properties=with_backup(tmp_path), topics=["t"]) as new, Admin(new.bootstrap) as admin:
         await until_saved(admin)
         own = (await admin.describe_cluster()).cluster_id
-        assert (await admin.verify_backup(source_in(tmp_path))).cluster_id == own
+        assert (await admin.verify_backup()).cluster_id == own
+        with pytest.raises(ApiError, match="choose with --cluster"):
+            await admin.verify_backup(source_in(tmp_path))
         assert (await admin.verify_backup(replace(source_in(tmp_path), cluster=other))).cluster_id == other
 
 

@@ -142,8 +142,8 @@ def list_points(shows_all: bool, bootstrap_server: str, timeout_ms: int, json: b
 def verify(at: int | None, newest: bool, bootstrap_server: str, timeout_ms: int, json: bool, **options: Any) -> int:
     """Read and check all that the points need.
 
-    With --at or --newest, it checks that point, and goes back only until one is sound. Exits with 1 if an object is
-    missing or damaged.
+    With --at or --newest, it checks that point, and goes back only until one is sound. With --from or
+    --from-config, it chooses the backup as a restore of everything does. Exits with 1 if an object is missing or damaged.
     """
     if newest and at is not None:
         raise click.UsageError("choose either --at or --newest", click.get_current_context())
@@ -232,7 +232,7 @@ def restore(
             return _Outcome(state="planned", restore_id=None, report=plan)
         if no_wait:
             return _Outcome(state="running", restore_id=restore_id, report=plan)
-        # Without --cluster, `verify` would prefer this cluster's own backup to the one that is being restored.
+        # Without --cluster, `verify` may not find the backup that is being restored, beside this cluster's own.
         words = words_of(options["url"], options["path"], options["cluster"] or plan.cluster_id)
         return _Outcome(state="done", restore_id=restore_id, report=await follow(admin, restore_id, words))
 

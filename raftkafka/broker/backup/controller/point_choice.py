@@ -14,6 +14,8 @@ from typing import Final
 
 from raftkafka.broker.backup.reader import BackupReader, Catalog
 from raftkafka.metadata.decide.restores import restorable
+from raftkafka.metadata.image import Image
+from raftkafka.model.api.backup import BackupSource
 from raftkafka.model.backup import AT_NEWEST
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.listing import some
@@ -78,10 +80,34 @@ def _continues(own: Catalog, other: Catalog, name: str) -> bool:
     return other.newest_readable.image.topic_ids.get(name) == topic.mirror.source_topic_id
 
 
-def backup_for_verification(backups: Sequence[Catalog], *, own_prefix: str, at_ms: int) -> Catalog:
-    """The backup to verify. Among those that have topics, the cluster's own is preferred. May pause."""
-    with_topics = [each for each in backups if _may_have_any_topic(each, at_ms)]
-    return _own_or_only(with_topics or backups, own_prefix)
+def backup_for_verification(
+    backups: Sequence[Catalog], source: BackupSource, *, store: str, own_prefix: str, at_ms: int
+) -> Catalog:
+    """The backup to verify. May pause.
+
+    An operator who names a store checks it for a restore, and gets the choice of that restore. Otherwise the cluster's own
+    backup is preferred among those that have topics.
+    """
+    if not source.url and source.access is None:
+        with_topics = [each for each in backups if _may_have_any_topic(each, at_ms)]
+        return _own_or_only(with_topics or backups, own_prefix)
+    backup = backup_for_cluster(backups, own_prefix=own_prefix, at_ms=-1 if at_ms == AT_NEWEST else at_ms)
+    newest = backup.newest_readable
+    if not newest.departed:  # Earlier restore points have the deleted topics.
+        refuse_without_topics(backup, newest.id, newest.image, source, store=store)
+    return backup
+
+
+def refuse_without_topics(
+    backup: Catalog, point_id: PointId, image: Image, source: BackupSource, *, store: str
+) -> None:
+    """A new cluster soon has a backup of its own, also in a store that lacks the one which is meant. May pause."""
+    if source.cluster != backup.prefix and not restorable(image):
+        text = (
+            f"there is no backup with topics at {store}: that of {backup.prefix} has none at {time_of(point_id)}; check "
+            "the store and --at, or choose this backup with --cluster"
+        )
+        raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, text)
 
 
 def _may_have_topic(backup: Catalog, topic: str, at_ms: int) -> bool:

@@ -58,14 +58,8 @@ async def plan_restore(
     if request.topic and request.is_plan:
         notes += await earlier_records.notes(reader, backup, point, request)
 
-    # A new cluster soon has a backup of its own, also in a store that lacks the one which is meant.
-    is_named = request.source.cluster == backup.prefix
-    if not is_named and not await in_slices(restorable, point.image):
-        text = (
-            f"there is no backup with topics at {reader.store.describe('')}: that of {backup.prefix} has none at "
-            f"{time_of(point.id)}; check the store and --at, or choose this backup with --cluster"
-        )
-        raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, text)
+    store = reader.store.describe("")
+    await in_slices(point_choice.refuse_without_topics, backup, point.id, point.image, request.source, store=store)
     report = await in_slices(_report, context, backup, point, request, notes)
     return RestorePlan(prefix=backup.prefix, point=point, report=report)
 

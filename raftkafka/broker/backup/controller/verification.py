@@ -63,10 +63,12 @@ class _Verification:
 
     async def _check(self, reader: BackupReader) -> str:
         """Check all restore points, or those from the request's time back to a sound one. Return the backup's prefix."""
-        at_ms = self._request.at_ms
-        backups = await point_choice.find_backups(reader, self._request.source.cluster)
-        own_prefix = self._context.store.image.claim.prefix
-        backup = await in_slices(point_choice.backup_for_verification, backups, own_prefix=own_prefix, at_ms=at_ms)
+        source, at_ms = self._request.source, self._request.at_ms
+        backups = await point_choice.find_backups(reader, source.cluster)
+        own_prefix, store = self._context.store.image.claim.prefix, reader.store.describe("")
+        backup = await in_slices(
+            point_choice.backup_for_verification, backups, source, store=store, own_prefix=own_prefix, at_ms=at_ms
+        )
         self._cluster_id = backup.newest_readable.image.cluster_id
 
         if at_ms < 0:

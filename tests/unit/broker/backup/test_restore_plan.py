@@ -245,7 +245,7 @@ async def test_a_topic_that_only_a_partial_or_later_point_has_keeps_the_own_back
 async def test_a_verification_prefers_the_own_backup_unless_only_another_has_topics(here):
     async def chosen():
         backups = await point_choice.find_backups(here.reader, "")
-        return point_choice.backup_for_verification(backups, own_prefix=OWN, at_ms=-1).prefix
+        return point_choice.backup_for_verification(backups, BackupSource(), store="", own_prefix=OWN, at_ms=-1).prefix
 
     lost, own = here.backup().add(1_000), here.backup(OWN).add(1_000)
     assert await chosen() == OWN
@@ -253,6 +253,28 @@ async def test_a_verification_prefers_the_own_backup_unless_only_another_has_top
     assert await chosen() == "lost"
     own.add(2_000, "orders")
     assert await chosen() == OWN
+
+
+@pytest.mark.parametrize("at_ms", [-1, AT_NEWEST])
+async def test_a_verification_of_a_named_store_chooses_as_a_restore_does(here, at_ms):
+    async def chosen(cluster=""):
+        backups, source = await point_choice.find_backups(here.reader, cluster), BackupSource(url="s", cluster=cluster)
+        try:
+            return point_choice.backup_for_verification(backups, source, store="s", own_prefix=OWN, at_ms=at_ms).prefix
+        except ApiError as error:
+            return error.code
+
+    own = here.backup(OWN).add(1_000)
+    assert await chosen() is await here.choice() is NOT_FOUND
+    assert await chosen(OWN) == OWN
+    here.backup().add(1_000, "orders")
+    assert await chosen() == (await here.choice())[0] == "lost"
+    own.add(2_000, "canary")
+    assert await chosen() is await here.choice() is AMBIGUOUS
+    assert await chosen("lost") == "lost"
+    own.add(3_000)
+    assert await chosen() == (await here.choice())[0] == "lost"
+    assert await chosen(OWN) == OWN
 
 
 # The time
