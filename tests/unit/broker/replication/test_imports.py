@@ -1,0 +1,95 @@
+"""A follower keeps an imported log that the leader lacks, and an empty leader hands the partition over to it."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from raftkafka.broker.replication.followed import OFFER_BYTES
+from raftkafka.broker.replication.progress import note_progress
+from raftkafka.model.api.fetch import EpochEndOffset, Fetch, FetchPartition
+from raftkafka.model.errors import ErrorCode
+from raftkafka.storage.saved_log import IMPORTED_SUFFIX
+from raftkafka.storage.segment.segment import file_name
+from tests.unit.broker.replication.following import EPOCH, following
+from tests.unit.broker.replication.lone_replica import LoneReplica
+from tests.unit.replica.test_leader import everybody, ids, lead, local
+
+
+def mark_imported(follower, end):
+    path = f"{follower.log.directory}/{file_name(end, IMPORTED_SUFFIX)}"
+    follower.replica.disk.write_atomic(path, b"")
+    follower.log.saved.imported_end = end
+    return path
+
+
+def offers(follower):
+    follower.followed.pausing.end(follower.key)
+    follower.followed.look()
+    return follower.followed.session.rows[follower.key].max_bytes == OFFER_BYTES
+
+
+@pytest.mark.parametrize("leader_end", [0, 2])
+async def test_an_import_that_the_leader_lacks_is_kept_and_offered(leader_end):
+    follower = await following(watermark=0)
+    mark_imported(follower, 3)
+    assert not offers(follower)
+    follower.take(diverging_epoch=EpochEndOffset(epoch=0, end_offset=leader_end))
+    assert (follower.offsets, offers(follower)) == ((0, 0, 3), True)
+    follower.replica.become(leader=3, leader_epoch=EPOCH + 1)  # it may have the records
+    follower.followed.add(follower.replica)
+    assert not offers(follower)
+
+
+async def test_an_import_without_records_keeps_its_offsets():
+    follower = await following(end=0)
+    follower.take(error_code=ErrorCode.OFFSET_OUT_OF_RANGE, log_start_offset=5)
+    mark_imported(follower, 5)
+    follower.take(error_code=ErrorCode.OFFSET_OUT_OF_RANGE, log_start_offset=0)
+    assert (follower.offsets, offers(follower)) == ((5, 5, 5), True)
+
+
+async def test_records_behind_an_import_are_truncated():
+    follower = await following(watermark=0)
+    mark_imported(follower, 2)
+    follower.take(diverging_epoch=EpochEndOffset(epoch=0, end_offset=2))
+    assert (follower.offsets, offers(follower)) == ((0, 0, 2), False)
+
+
+async def test_a_committed_import_yields_to_an_unclean_election():
+    follower = await following(watermark=3)
+    mark = mark_imported(follower, 3)
+    for end in (1, 0):
+        follower.take(diverging_epoch=EpochEndOffset(epoch=0, end_offset=end))
+        assert follower.offsets == (0, end, end)
+    assert not follower.replica.disk.exists(mark)
+
+
+@pytest.mark.parametrize(("max_bytes", "proposal"), [(OFFER_BYTES, [2]), (1, None)])
+async def test_an_empty_leader_gives_way_only_to_an_offer(max_bytes, proposal):
+    replica = await LoneReplica.open()
+    replica.become(leader_epoch=EPOCH)
+    key = replica.topic_partition
+    wanted = FetchPartition(
+        **key._asdict(), current_leader_epoch=EPOCH, fetch_offset=3, last_fetched_epoch=0, max_bytes=max_bytes
+    )
+    session = SimpleNamespace(rows={key: SimpleNamespace(key=key, asked=wanted)})
+    note_progress({key: replica}, session, Fetch(replica_id=2, replica_epoch=1, partitions=(wanted,)))
+    assert ids(replica.leader.isr_proposal(replica.now(), everybody)) == proposal
+
+
+def test_a_leader_with_a_record_never_hands_over():
+    leader = lead(isr=(1,))
+    leader.on_offer(2, 10)
+    assert leader.isr_proposal(100.0, lambda _: False) is None
+    local(leader, 1)
+    assert leader.isr_proposal(100.0, everybody) is None
+
+
+def test_nothing_is_committed_during_a_handover():
+    leader = lead(isr=(1,))
+    leader.on_offer(2, 10)
+    leader.on_isr_proposed(leader.isr_proposal(100.0, everybody))
+    local(leader, 1)
+    assert leader.high_watermark == 0
+    leader.on_isr_refused(partition_epoch=leader.partition_epoch)
+    assert leader.high_watermark == 1
