@@ -53,6 +53,8 @@ def create(
 
     Its name has up to 249 characters: letters, digits, '.', '_' and '-'.
     """
+    from raftkafka.metadata.ignored_configs import remarks
+    from raftkafka.model.api.configs import ResourceType
     from raftkafka.model.errors import ApiError, ErrorCode
 
     configs = _configs(config)
@@ -83,6 +85,8 @@ def create(
         say(f"the topic keeps its {counted(count, 'partition')} with {counted(replicas, 'replica')} each")
     if configs and not is_new:
         say("--config is not applied to a topic that exists: use `rk config set`")
+    for remark in remarks(ResourceType.TOPIC, configs if is_new else ()):
+        say(remark)
 
 
 @topic.command("list")

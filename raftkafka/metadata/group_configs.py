@@ -36,7 +36,7 @@ class GroupConfig:
     """The definition of a config. `broker_key` names the broker setting that supplies the default, if Kafka has one.
 
     A config with a `field` overrides that field of the `section` of `GroupSettings`, which also has its default. If
-    it `is_bounded`, the section has its bounds too. The others are stored and have no effect.
+    it `is_bounded`, the section has its bounds too. The others are stored and have no effect (`ignored_configs`).
 
     `is_hidden`: Kafka describes it only if the group sets it. `ours`: Kafka has no such config.
     """
@@ -47,7 +47,7 @@ class GroupConfig:
     broker_key: str = ""
     section: str = ""
     field: str = ""
-    meaning: str = "stored for compatibility; has no effect"
+    meaning: str = ""
     is_hidden: bool = False
     ours: bool = False
     is_bounded: bool = False

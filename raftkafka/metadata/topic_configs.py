@@ -43,6 +43,8 @@ class TopicConfig:
     chars_max: int = VALUE_CHARS_MAX
     meaning: str = ""
     """The description, if no broker key has one."""
+    why_ignored: str = ""
+    """Why it has no effect here. See `ignored_configs`."""
     since_level: int = 1
     """Below this feature level only the default is accepted, and it is not stored: older nodes would refuse the command."""
 
@@ -214,14 +216,13 @@ TOPIC_CONFIGS: Final[Mapping[str, TopicConfig]] = {
         meaning="allow share groups to write their dead letters to this topic",
         since_level=SHARE_GROUPS,
     ),
-    "file.delete.delay.ms": _long(0, default=60_000, meaning="accepted for compatibility; has no effect"),
+    "file.delete.delay.ms": replace(
+        _long(0, default=60_000), why_ignored="the files of a deleted segment are removed at once"
+    ),
     "follower.replication.throttled.replicas": _REPLICA_LIST,
-    "flush.messages": _long(
-        1, default=_LONG_MAX, meaning="accepted for compatibility; `log.flush.policy` decides when the log is synced"
-    ),
-    "flush.ms": _long(
-        0, default=_LONG_MAX, meaning="accepted for compatibility; `log.flush.policy` decides when the log is synced"
-    ),
+    "flush.messages": _long(1, "log.flush.interval.messages", default=_LONG_MAX),
+    # `log.flush.interval.ms` supplies the value only if it is set, because its own default is that of a flush policy.
+    "flush.ms": _long(0, default=_LONG_MAX, meaning="time after which a replica syncs a record"),
     "index.interval.bytes": _int(0, "log.index.interval.bytes"),
     "leader.replication.throttled.replicas": _REPLICA_LIST,
     "max.compaction.lag.ms": _long(1, "log.cleaner.max.compaction.lag.ms"),
@@ -235,9 +236,7 @@ TOPIC_CONFIGS: Final[Mapping[str, TopicConfig]] = {
     ),
     "min.compaction.lag.ms": _long(0, "log.cleaner.min.compaction.lag.ms"),
     "min.insync.replicas": _int(1, "min.insync.replicas"),
-    "preallocate": _choice(
-        *_BOOLEAN, default="false", meaning="accepted for compatibility; segments grow as they are written"
-    ),
+    "preallocate": replace(_choice(*_BOOLEAN, default="false"), why_ignored="segments grow as they are written"),
     "retention.bytes": _long(-1, "log.retention.bytes"),
     "retention.ms": _long(-1, "log.retention.ms", "log.retention.minutes", "log.retention.hours"),
     "segment.bytes": _int(1 << 10, "log.segment.bytes"),
@@ -250,9 +249,15 @@ TOPIC_CONFIGS: Final[Mapping[str, TopicConfig]] = {
 
 
 def _only(value: str, why: str, *, kind: ConfigType = ConfigType.BOOLEAN) -> TopicConfig:
-    return TopicConfig(
-        kind=kind, check=lambda given: None if given == value else f"{why}, only {value} is possible", default=value
-    )
+    def check(given: str) -> str | None:
+        return None if given == value else f"{why}, only {value} is possible"
+
+    return TopicConfig(kind=kind, check=check, default=value, why_ignored=why)
+
+
+def _level(low: int, high: int, default: int) -> TopicConfig:
+    why = "codecs use their default compression level"
+    return TopicConfig(kind=ConfigType.INT, check=_integer(low, high), default=str(default), why_ignored=why)
 
 
 def _version(value: str) -> str | None:
@@ -260,12 +265,16 @@ def _version(value: str) -> str | None:
 
 
 WITHOUT_EFFECT: Final[Mapping[str, TopicConfig]] = {
-    "compression.gzip.level": TopicConfig(kind=ConfigType.INT, check=_integer(-1, 9), default="1"),
-    "compression.lz4.level": TopicConfig(kind=ConfigType.INT, check=_integer(1, 17), default="9"),
-    "compression.zstd.level": TopicConfig(kind=ConfigType.INT, check=_integer(-131_072, 22), default="3"),
+    "compression.gzip.level": _level(-1, 9, 1),
+    "compression.lz4.level": _level(1, 17, 9),
+    "compression.zstd.level": _level(-131_072, 22, 3),
     "max.decompressed.message.bytes": _only("2147483639", "the limit is fixed", kind=ConfigType.INT),
-    "message.downconversion.enable": _choice(*_BOOLEAN),
-    "message.format.version": TopicConfig(kind=ConfigType.STRING, check=_version),
+    "message.downconversion.enable": replace(
+        _choice(*_BOOLEAN), why_ignored="records go to consumers as they are stored"
+    ),
+    "message.format.version": TopicConfig(
+        kind=ConfigType.STRING, check=_version, why_ignored="records are always stored in format 2"
+    ),
 }
 """Kafka configs that are accepted but not stored, unless their value requires an unsupported feature.
 

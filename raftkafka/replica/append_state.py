@@ -66,7 +66,7 @@ class AppendState:
 
     # What follows an append
     wants_sync: bool
-    """True if, as of the last append or sync, the log should be synced even though no request waits for it."""
+    """True if, as of the last append or sync, an append may need a sync that the flush policy does not ask for."""
     followers: dict[Any, None]
     """The waiting fetches of `FetchWaiters`, as are `consumers`."""
     consumers: dict[Any, None]

@@ -10,7 +10,7 @@ from dataclasses import field, replace
 from typing import Final
 
 from raftkafka.model.frozen import frozen
-from raftkafka.model.settings.values import INT64_MAX, LogSettings
+from raftkafka.model.settings.values import INT64_MAX, FlushPolicy, LogSettings
 from raftkafka.model.tiers import TIERED_CONFIG
 from raftkafka.record.compression import target_of
 from raftkafka.record.header import HEADER_BYTES
@@ -45,6 +45,8 @@ class LogConfig:
     min_cleanable_dirty_ratio: float = 0.5
     min_compaction_lag_ms: int = 0
     max_compaction_lag_ms: int = INT64_MAX
+    flush_messages: int = INT64_MAX
+    flush_ms: int = INT64_MAX
     preallocate_bytes: int = 16 << 20
     is_mirror: bool = False
     """A link writes the log. Its start follows the source's, whose segments may end at other offsets."""
@@ -66,6 +68,8 @@ class LogConfig:
     """The age at which a segment rolls. Even an overdue compaction never touches the active segment."""
     stamps_append_time: bool = field(init=False, repr=False, compare=False)
     """True under `message.timestamp.type=LogAppendTime`: the broker's time replaces the producer's (KIP-32)."""
+    limits_unsynced: bool = field(init=False, repr=False, compare=False)
+    """True if `flush.messages` or `flush.ms` has a value."""
 
     def __post_init__(self) -> None:
         compacts = "compact" in self.cleanup_policy
@@ -74,6 +78,7 @@ class LogConfig:
         object.__setattr__(self, "deletes", "delete" in self.cleanup_policy)
         object.__setattr__(self, "roll_ms", roll_ms)
         object.__setattr__(self, "stamps_append_time", self.timestamp_type == LOG_APPEND_TIME)
+        object.__setattr__(self, "limits_unsynced", min(self.flush_messages, self.flush_ms) < INT64_MAX)
 
 
 def log_config(settings: LogSettings, topic: Mapping[str, str] | None = None) -> LogConfig:
@@ -87,6 +92,8 @@ def log_config(settings: LogSettings, topic: Mapping[str, str] | None = None) ->
     segment_bytes = int(own.get("segment.bytes", settings.segment_bytes))
     interval_bytes = int(own.get("index.interval.bytes", settings.index_interval_bytes))
     index_bytes = int(own.get("segment.index.bytes", settings.index_size_max_bytes))
+    # The other policies already sync every log within that time.
+    flush_ms = settings.flush_ms if settings.flush_policy is FlushPolicy.OS else INT64_MAX
     config = LogConfig(
         segment_bytes=segment_bytes,
         segment_ms=int(own.get("segment.ms", settings.segment_ms)),
@@ -110,6 +117,8 @@ def log_config(settings: LogSettings, topic: Mapping[str, str] | None = None) ->
         min_compaction_lag_ms=int(own.get("min.compaction.lag.ms", settings.cleaner_min_compaction_lag_ms)),
         max_compaction_lag_ms=int(own.get("max.compaction.lag.ms", settings.cleaner_max_compaction_lag_ms)),
         cleanup_policy=own.get("cleanup.policy", settings.cleanup_policy),
+        flush_messages=int(own.get("flush.messages", settings.flush_messages)),
+        flush_ms=int(own.get("flush.ms", flush_ms)),
     )
     return _tiered(config, settings, own) if own.get(TIERED_CONFIG) == "true" else config
 

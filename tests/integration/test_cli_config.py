@@ -44,7 +44,7 @@ async def test_configs_and_quotas_are_set_shown_and_deleted(single):
         ["min.insync.replicas", "1", "file"],
         ["retention.ms", "5000", "topic"],
     ]
-    assert "changes nothing" in rk("set", "compression.gzip.level=5", "--topic", "t").stderr
+    assert "has no effect" in rk("set", "compression.gzip.level=5", "--topic", "t").stderr
     assert "needs object.store.url" in rk("set", "remote.storage.enable=true", "--topic", "t", code=1).stderr
     rk("set", "log.retention.ms=6000", "--all-brokers")
     found = json.loads(rk("describe", "--broker", "1", "--json").stdout)

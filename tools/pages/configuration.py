@@ -5,6 +5,8 @@ from __future__ import annotations
 from enum import Enum
 from typing import Final
 
+from raftkafka.metadata.ignored_configs import IGNORED
+from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.settings.dynamic import CLUSTER_WIDE, DYNAMIC
 from raftkafka.model.settings.kafka_keys import EXPLAINED, UNUSED
 from raftkafka.model.settings.keys import KEYS
@@ -64,11 +66,11 @@ Unlike Kafka, a node starts with invalid or contradictory `group.consumer.*`, `g
 group protocols that it lacks. It reports and ignores these values. Only an invalid `group.share.retry.backoff.ms` is an error.
 """
 
-_TOPICS_AND_ERRORS: Final = """
+_TOPICS_AND_GROUPS: Final = """
 ## Topic configs
 
-Topics accept Kafka's configs. Those of [tiered storage](../operations/tiered-storage.md) need feature level 12. Some are accepted but ignored:
-`message.downconversion.enable`, `message.format.version`, and compression levels such as `compression.zstd.level`.
+Topics accept Kafka's configs. Those of [tiered storage](../operations/tiered-storage.md) need feature level 12. Some [have no effect](#configs-without-effect).
+`flush.messages` and `flush.ms` [add syncs](../operations/durability.md#syncs-of-one-topic) to those of `log.flush.policy`.
 `errors.deadletterqueue.group.enable=true` lets share groups write dead letters to the topic, and needs [feature level](../operations/compatibility.md#rolling-upgrades) 7.
 
 ## Group configs
@@ -108,9 +110,19 @@ the bounds may go down to 1, so `group.share.min.record.lock.duration.ms=100` is
 Give all nodes the same bounds: the controller refuses a value outside its bounds with INVALID_CONFIG, and any other node moves a stored value into its own. The
 session timeout must be longer than the heartbeat interval, which counts as its lower bound if it is not set.
 
-Kafka's other group configs (`streams.*`, `share.assignment.interval.ms` and `*.assignor.offload.enable`) are checked against Kafka's default bounds and stored,
-but have no effect. At most 10,000 groups can have configs. Their ids are limited to 512 characters, and values to 255.
+Kafka's other group configs are checked against Kafka's default bounds and stored, but have no effect. At most 10,000 groups can have configs. Their ids are
+limited to 512 characters, and values to 255.
 
+## Configs without effect
+
+These configs are accepted so that tools written for Kafka work. `rk` says that they have no effect when it sets one, the controller logs a warning for any client,
+and DescribeConfigs has the reason as their documentation. A node reports the [ignored keys of its file](#files-from-apache-kafka) when it starts.
+
+| of a | config | why it has no effect |
+|---|---|---|
+"""
+
+_DESCRIPTIONS_AND_ERRORS: Final = """
 ## What DescribeConfigs shows
 
 A broker describes its settings and the keys in its file. It also describes Kafka's keys whose
@@ -136,6 +148,11 @@ Without `--check`, it uses these codes:
 def page() -> str:
     rows = [f"| `{key.name}` | {_default(key)} | {_marks(key)} | {key.meaning} |\n" for key in KEYS]
     explained = [f"| `{name}` | {why} |\n" for name, why in sorted(EXPLAINED.items())]
+    ignored = [
+        f"| {ResourceType(kind).name.lower()} | `{name}` | {why} |\n"
+        for kind, reasons in IGNORED.items()
+        for name, why in sorted(reasons.items())
+    ]
     return "".join(
         (
             _PREAMBLE,
@@ -148,7 +165,9 @@ def page() -> str:
             "| key | note |\n|---|---|\n",
             *explained,
             _REFUSALS,
-            _TOPICS_AND_ERRORS,
+            _TOPICS_AND_GROUPS,
+            *ignored,
+            _DESCRIPTIONS_AND_ERRORS,
         )
     )
 

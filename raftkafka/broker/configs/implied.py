@@ -12,7 +12,7 @@ from raftkafka.model.api.configs import ConfigType
 from raftkafka.model.settings.files.roles import CONTROLLER
 from raftkafka.model.settings.sasl import SaslSettings
 from raftkafka.model.settings.tls import TlsSettings
-from raftkafka.model.settings.values import INT64_MAX, Settings
+from raftkafka.model.settings.values import Settings
 
 Implied = tuple[str, ConfigType, object]
 """A name, its type and its value."""
@@ -48,7 +48,6 @@ _FIXED: Final[tuple[Implied, ...]] = (
     ("compression.gzip.level", _T.INT, 1),
     ("compression.lz4.level", _T.INT, 9),
     ("compression.zstd.level", _T.INT, 3),
-    ("log.flush.interval.messages", _T.LONG, INT64_MAX),
     ("log.segment.delete.delay.ms", _T.LONG, 60_000),
     # Fixed limits. A buffer size of -1 means that the operating system chooses it.
     ("fetch.max.bytes", _T.INT, 55 << 20),

@@ -11,16 +11,18 @@ from functools import cache
 from typing import Final
 
 from raftkafka.broker.configs.implied import implied_configs
+from raftkafka.metadata import ignored_configs
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, value_in_force
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS, WITHOUT_EFFECT, TopicConfig
 from raftkafka.model.api.configs import ConfigSource, ConfigSynonym, ConfigType, DescribedConfig, ResourceType
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.dynamic import DYNAMIC
+from raftkafka.model.settings.files.recognition import is_read, note_on
 from raftkafka.model.settings.keys import BY_NAME, KEYS
 from raftkafka.model.settings.keys.key import HOUR_MS, MINUTE_MS, Key
 from raftkafka.model.settings.security_keys import is_secret
-from raftkafka.model.settings.values import Settings, Voter
+from raftkafka.model.settings.values import INT64_MAX, Settings, Voter
 from raftkafka.model.shared import Shared
 
 _DEFAULTS: Final = Settings()
@@ -47,6 +49,8 @@ class ConfigView:
         """The config `name` of a topic that sets it to `own`, or does not set it."""
         config = _OF_TOPICS[name]
         behind = self._behind(config.broker_keys) if config.broker_keys else _default(name, config)
+        if name == "flush.ms" and self.settings.log.flush_ms < INT64_MAX:
+            behind = [*self._behind(("log.flush.interval.ms",))[:-1], *behind]
         if own is not None:
             behind = [ConfigSynonym(name=name, value=own, source=ConfigSource.DYNAMIC_TOPIC_CONFIG), *behind]
         value = behind[0].value
@@ -182,14 +186,17 @@ class GroupConfigsView:
 
 def documentation(resource_type: int, name: str) -> str | None:
     """The description of a config; None for an unknown one."""
+    if ignored := ignored_configs.description(resource_type, name):
+        return ignored
     if resource_type == ResourceType.TOPIC:
-        if name in WITHOUT_EFFECT:
-            return "accepted for compatibility; has no effect"
         config = TOPIC_CONFIGS[name]
         return config.meaning or BY_NAME[config.broker_keys[0]].meaning
     if resource_type == ResourceType.GROUP:
         return GROUP_CONFIGS[name].meaning
-    return BY_NAME[name].meaning if name in BY_NAME else None
+    if name in BY_NAME:
+        return BY_NAME[name].meaning
+    why = None if is_read(name) else note_on(name)
+    return None if why is None else f"has no effect: {why}"
 
 
 def _default(name: str, config: TopicConfig) -> list[ConfigSynonym]:
@@ -262,7 +269,9 @@ def _kind(key: Key) -> ConfigType:
     if isinstance(default, bool):
         return ConfigType.BOOLEAN
     if isinstance(default, int):
-        is_long = key.name.endswith((".ms", ".bytes", ".rate", ".hours", ".minutes", ".bytes.per.second"))
+        is_long = key.name.endswith(
+            (".ms", ".bytes", ".rate", ".hours", ".minutes", ".bytes.per.second", ".interval.messages")
+        )
         return ConfigType.LONG if is_long and key.section not in ("groups.consumer", "groups.share") else ConfigType.INT
     if isinstance(default, float):
         return ConfigType.DOUBLE

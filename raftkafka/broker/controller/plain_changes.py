@@ -6,6 +6,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
+from raftkafka.broker.controller.ignored_configs import IgnoredConfigsLog
 from raftkafka.broker.controller.service import Decided, Routes, Service
 from raftkafka.metadata.decide import (
     Decision,
@@ -40,6 +41,7 @@ class PlainChanges(Service):
     def __init__(self, *, settings: Settings, known_features: FeatureRange) -> None:
         self._settings = settings
         self._known_features = known_features
+        self._ignored = IgnoredConfigsLog()
 
     def routes(self) -> Routes:
         decisions: dict[type[Request], Callable[[Image, Any], Decision]] = {
@@ -50,8 +52,12 @@ class PlainChanges(Service):
             AlterUserScramCredentials: users.decide_alter_users,
             CreateAcls: acls.decide_create_acls,
             DeleteAcls: acls.decide_delete_acls,
-            IncrementalAlterConfigs: partial(configs.decide_alter_configs, settings=self._settings),
+            IncrementalAlterConfigs: self._alter_configs,
             SetMachine: upkeep.decide_set_machine,
             UpdateFeatures: partial(features.decide_update_features, known=self._known_features),
         }
         return {kind: Decided(decide=decide) for kind, decide in decisions.items()}
+
+    def _alter_configs(self, image: Image, request: IncrementalAlterConfigs) -> Decision:
+        self._ignored.altered(request)
+        return configs.decide_alter_configs(image, request, settings=self._settings)

@@ -8,6 +8,7 @@ from random import Random
 from typing import Final
 
 from raftkafka.broker.controller.disk_watch import DiskWatch
+from raftkafka.broker.controller.ignored_configs import IgnoredConfigsLog
 from raftkafka.broker.controller.leadership import Leadership
 from raftkafka.broker.controller.service import Decided, Routes, Service
 from raftkafka.broker.jobs.problems import loop_time
@@ -56,6 +57,7 @@ class TopicChanges(Service):
         self._disks = disks
         self._random = random
         self._new_topic_id = new_topic_id
+        self._ignored = IgnoredConfigsLog()
 
     def routes(self) -> Routes:
         delete = partial(topics.decide_delete_topics, delete_topic_enable=self._settings.delete_topic_enable)
@@ -69,7 +71,7 @@ class TopicChanges(Service):
         }
 
     def _create(self, image: Image, request: CreateTopics) -> Decision:
-        return topics.decide_create_topics(
+        decision = topics.decide_create_topics(
             image,
             request,
             default_partitions=self._settings.num_partitions,
@@ -79,6 +81,8 @@ class TopicChanges(Service):
             shares=self._disks.shares(),
             settings=self._settings,
         )
+        self._ignored.created(request, decision)
+        return decision
 
     def _grow(self, image: Image, request: CreatePartitions) -> Decision:
         return new_partitions.decide_create_partitions(image, request, random=self._random, shares=self._disks.shares())

@@ -1,6 +1,6 @@
 """Produce: append to the partitions that this broker leads, and respond once `acks` is satisfied.
 
-Layer 3. acks=0: no response. acks=1: the leader has appended. acks=all: the high watermark has passed the batch, which
+Layer 3. acks=0: no response. acks=1: the leader has appended, and synced if `flush.messages` demands it. acks=all: the high watermark has passed the batch, which
 under `log.flush.policy=group` means synced on every in-sync replica (I1).
 """
 
@@ -58,6 +58,9 @@ class ProduceHandler:
             ):
                 pending = pending or PendingProduce(responses, self._waiting)
                 pending.await_commit(partition, position, state.log_end_offset)
+            elif acks == 1 and partition is not None and (state := partition.appender).wants_sync:
+                pending = pending or PendingProduce(responses, self._waiting)
+                pending.await_due_sync(partition, position, state.log_end_offset)
         if not acks:
             context.unanswered = next((each.error_code for each in responses if each.error_code), ErrorCode.NONE)
             return None

@@ -103,6 +103,10 @@ class JournalWriter:
         if not self._is_scheduled:
             self._schedule()
 
+    def request_files(self, partition: Partition) -> None:
+        """Like `request`, but the partition is told even if its high watermark does not move."""
+        self._flusher.request(partition)
+
     async def next_sync(self, partitions: Collection[Partition]) -> None:
         """Wait until what was requested for these partitions is durable (or has failed: then they are offline)."""
         if (self.waiting or self._running) and not self._has_failed:

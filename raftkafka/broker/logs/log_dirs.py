@@ -216,7 +216,7 @@ class LogDirs:
         """Apply the current topic configs and broker settings to the log."""
         config = self._opener.config_of(topic)
         if partition.log.config is not config:
-            partition.log.reconfigure(config)
+            partition.reconfigure(config)
 
     async def delete(self, partition: Partition) -> None:
         """Remove the log of a partition. See `LogRemover.delete`."""

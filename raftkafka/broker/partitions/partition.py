@@ -8,6 +8,7 @@ has the steps of a role change, `fitness` decides when a replica should give up 
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -33,7 +34,7 @@ from raftkafka.model.ids import (
     TimestampMs,
     TopicIdPartition,
 )
-from raftkafka.model.settings.values import FlushPolicy
+from raftkafka.model.settings.values import INT64_MAX, FlushPolicy
 from raftkafka.model.tiers import NO_HEAD, Head
 from raftkafka.ports.disk import File
 from raftkafka.record.layout import RecordFields
@@ -41,6 +42,7 @@ from raftkafka.record.markers import Marker
 from raftkafka.replica import append_rules
 from raftkafka.replica.leader import LeaderState
 from raftkafka.replica.uncommitted import Backlog
+from raftkafka.storage.config import LogConfig
 from raftkafka.storage.log import Appended, Log
 
 _log = logging.getLogger("raftkafka.partition")
@@ -50,6 +52,8 @@ class RequestsFlush(Protocol):
     """The journal writer of the log directory, as a partition sees it."""
 
     def request(self, partition: Partition) -> None: ...
+
+    def request_files(self, partition: Partition) -> None: ...
 
 
 @dataclass(slots=True)
@@ -99,7 +103,11 @@ class Partition:
         """Set by the replica table."""
         self.node_id = node_id
         self._flusher = flusher
-        self.appender.counts_flushed = flush_policy is FlushPolicy.GROUP
+        self.syncs_always = self.appender.counts_flushed = flush_policy is FlushPolicy.GROUP
+        """Whether every append is synced. Otherwise `counts_flushed` is set only while `flush.messages` demands a sync."""
+        self.waiting_syncs = CommitQueue([])
+        """The batches with acks=1 that wait for such a sync. They complete by the flushed offset."""
+        self._sync_timer: asyncio.TimerHandle | None = None
         self.appender.high_watermark = _within(log, high_watermark)
         self.now = now
         self.isr_may_change = isr_may_change
@@ -210,6 +218,7 @@ class Partition:
             self._refusal = self.space.refusal
             _log.debug("%s: no longer leading, epoch %d", self, state.leader_epoch)
         self._roles.follow(self, state)
+        self.waiting_syncs.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
 
     def leave(self, code: ErrorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER) -> None:
         """Stop serving a replica that is deleted or no longer assigned here. Its log is deleted later."""
@@ -221,6 +230,8 @@ class Partition:
     def close(self, code: ErrorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER) -> None:
         """Complete all delayed requests. The owner of the log directory closes the log."""
         self._roles.close(self, code)
+        self.waiting_syncs.fail(code)
+        self._stop_sync_timer()
 
     # Failures
 
@@ -234,6 +245,7 @@ class Partition:
             return
         if self.offline is None:
             self.appender.offline = error
+            self.appender.counts_flushed = self.syncs_always  # earlier records were acknowledged without a sync
             is_corrupt = isinstance(error, CorruptionError)
             hint = f" ({shell_command('rk why partition', self)} says what helps)" if is_corrupt else ""
             _log.log(level, "%s goes offline: %s%s", self, error, hint)
@@ -390,7 +402,9 @@ class Partition:
         here needs a condition in `is_settled` of `_shortcut.h` and in `announce` of `_commits.h`.
         """
         state = self.appender
-        if state.counts_flushed or state.wants_sync:
+        if state.wants_sync and state.config.limits_unsynced:
+            self.sync_if_due()
+        elif state.counts_flushed or state.wants_sync:
             self._flusher.request(self)
         # This runs for every batch, so it makes no call that would find nothing to do.
         if state.uncommitted is not None:
@@ -430,7 +444,60 @@ class Partition:
     def on_flushed(self, end: Offset, files: list[File]) -> None:
         """The flusher made everything below `end` durable."""
         self.log.mark_flushed(end, files)
+        if self.appender.config.limits_unsynced:
+            self.appender.wants_sync = True  # compiled code must still announce each append
+            self._apply_flush_limits()
         self._local_progress()
+        if self.waiting_syncs.waits:
+            self.waiting_syncs.complete(self.appender.flushed_offset)
+
+    def reconfigure(self, config: LogConfig) -> None:
+        """Use `config` from now on. New values of `flush.messages` and `flush.ms` also apply to the unsynced records."""
+        before = self.log.config
+        self.log.reconfigure(config)
+        if (before.flush_messages, before.flush_ms) != (config.flush_messages, config.flush_ms):
+            self._stop_sync_timer()
+            if self._apply_flush_limits():
+                self._flusher.request(self)
+            self._local_progress()
+
+    def sync_if_due(self) -> bool:
+        """Request the sync that an append needs, if any. True if `flush.messages` puts it before the acknowledgement."""
+        is_due = self._apply_flush_limits()
+        if self.appender.counts_flushed or self.appender.has_many_unsynced_segments:
+            self._flusher.request(self)
+        return is_due
+
+    def await_due_sync(self, end: int, on_done: Callable[[int, ErrorCode], None], token: int) -> bool:
+        """Call `on_done` once fewer than `flush.messages` records below `end` are unsynced. False if that is so already."""
+        last = end - self.appender.config.flush_messages
+        if last < self.appender.flushed_offset:
+            return False
+        self.waiting_syncs.add(last, on_done, token)
+        self._flusher.request_files(self)
+        return True
+
+    def _apply_flush_limits(self) -> bool:
+        """Hold the high watermark while `flush.messages` records are unsynced, and return that. Start the timer of `flush.ms`."""
+        state = self.appender
+        config, unsynced = state.config, state.log_end_offset - state.flushed_offset
+        if state.offline is not None:
+            return False
+        is_due = unsynced >= config.flush_messages
+        state.counts_flushed = self.syncs_always or is_due
+        if unsynced > 0 and not state.counts_flushed and config.flush_ms < INT64_MAX and self._sync_timer is None:
+            self._sync_timer = asyncio.get_running_loop().call_later(config.flush_ms / 1000, self._on_sync_timer)
+        return is_due
+
+    def _on_sync_timer(self) -> None:
+        self._sync_timer = None
+        if not self.log.reads.is_closed:
+            self._flusher.request(self)
+
+    def _stop_sync_timer(self) -> None:
+        if self._sync_timer is not None:
+            self._sync_timer.cancel()
+            self._sync_timer = None
 
     def _local_progress(self) -> None:
         if self.appender.leader is not None and append_rules.advance_watermark(self.appender):

@@ -1,4 +1,4 @@
-"""Produce requests with acks=all whose batches are appended, but not committed yet.
+"""Produce requests whose batches are appended, but not committed yet (acks=all) or not synced as `flush.messages` demands.
 
 Layer 3. Invariants: a batch is acknowledged only if this broker holds its lease when the batch is committed (I2). A batch
 that is not known to be committed is reported with an unknown outcome (I18).
@@ -53,10 +53,16 @@ class Commits(Countdown):
         self.open += 1
         partition.waiting_commits.add(end - 1, self, position)
 
+    def await_due_sync(self, partition: Partition, position: int, end: int) -> None:
+        """Row `position`, which has acks=1, waits if `flush.messages` demands a sync of the records below `end`."""
+        if partition.await_due_sync(end, self, position):
+            self._rows.append((partition, position))
+            self.open += 1
+
     def expire(self) -> None:
         """Time out the request. The batches stay in the log and may still be committed."""
         for partition, position, *_ in sliced_rows(self._rows):
-            if partition.waiting_commits.discard(self, position):
+            if partition.waiting_commits.discard(self, position) or partition.waiting_syncs.discard(self, position):
                 self(position, ErrorCode.REQUEST_TIMED_OUT)
 
     def __call__(self, position: int, code: ErrorCode) -> None:

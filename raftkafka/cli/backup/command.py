@@ -199,10 +199,15 @@ def restore(
     Records keep their offsets. A restore overwrites nothing, and only reads the backup. The cluster carries it out, so
     it goes on after Ctrl-C.
     """
+    from raftkafka.metadata.ignored_configs import remarks
+    from raftkafka.model.api.configs import ResourceType
+
     if new_name and not topic:
         raise click.UsageError("--as needs --topic", click.get_current_context())
     source = source_of(**options)
     configs = _configs(config)
+    for remark in remarks(ResourceType.TOPIC, configs):
+        say(remark)
     plan = RestoreReport()  # It stays empty until the controller has sent one.
 
     def on_plan(received: RestoreReport) -> bool:

@@ -82,18 +82,10 @@ class Target:
 
     def remarks(self, changed: Sequence[AlterableConfig | api.QuotaOperation]) -> list[str]:
         """A sentence for each changed config that is accepted but has no effect."""
+        from raftkafka.metadata.ignored_configs import remarks
+
         names = [each.name for each in changed if isinstance(each, AlterableConfig)]
-        if self.type is ResourceType.TOPIC:
-            from raftkafka.metadata.topic_configs import WITHOUT_EFFECT
-
-            text = "is accepted for compatibility with Kafka and changes nothing, so it is not stored"
-            return [f"{name} {text}" for name in names if name in WITHOUT_EFFECT]
-        if self.type is ResourceType.GROUP:
-            from raftkafka.metadata.group_configs import GROUP_CONFIGS
-
-            idle = [name for name in names if name in GROUP_CONFIGS and not GROUP_CONFIGS[name].field]
-            return [f"{name} is stored for compatibility with Kafka and changes nothing" for name in idle]
-        return []
+        return remarks(self.type, names)
 
     def deletions(self, keys: Sequence[str]) -> list[AlterableConfig] | list[api.QuotaOperation]:
         for key in keys:

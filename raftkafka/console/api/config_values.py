@@ -7,18 +7,15 @@ from typing import Annotated, Final
 
 from raftkafka.console.api.schema import Says
 from raftkafka.metadata.group_configs import GROUP_CONFIGS
+from raftkafka.metadata.ignored_configs import IGNORED, description
 from raftkafka.metadata.topic_configs import TOPIC_CONFIGS
 from raftkafka.model.api.configs import ConfigSource, DescribedConfig
 from raftkafka.model.frozen import frozen
 from raftkafka.model.settings.keys import BY_NAME
 
 _WITHOUT_BROKER_KEY: Final[Mapping[str, str]] = {
-    "file.delete.delay.ms": "how long files of deleted segments stay",
-    "flush.messages": "accepted for tools; `log.flush.policy` of the brokers decides",
-    "flush.ms": "accepted for tools; `log.flush.policy` of the brokers decides",
     "follower.replication.throttled.replicas": "replicas (partition:broker, or *) that are throttled on the follower side",
     "leader.replication.throttled.replicas": "replicas (partition:broker, or *) that are throttled on the leader side",
-    "preallocate": "accepted for tools; segments grow as they are written",
 }
 
 
@@ -54,6 +51,9 @@ def _value(config: DescribedConfig) -> ConfigValue:
 
 def documentation(name: str) -> str:
     """The description of a topic, group or broker config; "" if it has none."""
+    for resource_type in IGNORED:
+        if ignored := description(resource_type, name):
+            return ignored
     if name in GROUP_CONFIGS:
         return GROUP_CONFIGS[name].meaning
     topic = TOPIC_CONFIGS.get(name)

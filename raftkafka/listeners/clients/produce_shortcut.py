@@ -128,7 +128,10 @@ class ProduceShortcut:
         if on_final is not None:
             answer.on_final = partial(_show_failed, on_final, rows)
         # Failures come last, because a failed device ends the waits of its partitions, but would not end later ones.
-        if has_failed := settle_rows(answer, rows, acks < 0, Partition.announce):
+        has_failed = settle_rows(answer, rows, acks < 0, Partition.announce)
+        if acks > 0:
+            answer.await_due_syncs()
+        if has_failed:
             for partition, position, outcome, _ in rows:
                 if not isinstance(outcome, int):
                     partition.appender.note_failed_write(outcome)
@@ -168,6 +171,12 @@ class _Answer(Commits):
 
     def fail(self, position: int, code: ErrorCode, message: str | None) -> None:
         self._errors[position] = code, message
+
+    def await_due_syncs(self) -> None:
+        """As `await_due_sync`, for all rows."""
+        for partition, position, outcome, state in self._rows:
+            if state.wants_sync and isinstance(outcome, int):
+                self.open += partition.await_due_sync(outcome, self, position)
 
     def queue(self, timeout_s: float) -> None:
         responses = self._frames.responses

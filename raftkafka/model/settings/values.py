@@ -102,6 +102,8 @@ class LogSettings:
     open_segments_max: int = 1_024  # log.open.segments.max (ours)
     flush_policy: FlushPolicy = FlushPolicy.GROUP  # log.flush.policy (ours)
     flush_interval_ms: int = 1_000  # log.flush.interval.ms, under INTERVAL
+    flush_ms: int = INT64_MAX  # log.flush.interval.ms, if the file sets it
+    flush_messages: int = INT64_MAX  # log.flush.interval.messages
     journal_bytes: int = 128 << 20  # log.journal.bytes (ours), under GROUP
     disk_hang_timeout_ms: int = 20_000  # disk.hang.timeout.ms (ours)
     min_insync_replicas: int = 1  # min.insync.replicas

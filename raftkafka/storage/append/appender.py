@@ -92,7 +92,6 @@ class Appender(AppendState):
         self.syncing_offset = self.flushed_offset
         """The running sync of the log's files makes the records below it durable."""
         self.replicated_offset = NO_OFFSET
-        self.wants_sync = segments.wants_sync
         self.followers, self.consumers, self.waits, self.journaling = {}, {}, [], []
         self.unsynced, self.uncommitted, self.journal_key = _NO_WRITER, None, b""
         self.bytes_in = self.records_in = 0
@@ -107,6 +106,12 @@ class Appender(AppendState):
         self.message_max_bytes = min(config.message_max_bytes, BATCH_BYTES_MAX)
         self.before_max_ms, self.after_max_ms = config.timestamp_before_max_ms, config.timestamp_after_max_ms
         self.codec = -1 if config.repacks_by is None else config.repacks_by
+        self.wants_sync = config.limits_unsynced or self._segments.wants_sync
+
+    @property
+    def has_many_unsynced_segments(self) -> bool:
+        """They hold descriptors, so the log needs a sync under any flush policy."""
+        return self._segments.wants_sync
 
     def limit_durable(self, offset: Offset) -> None:
         """The records from `offset` on no longer count as durable, even once a running sync has ended."""
@@ -277,7 +282,7 @@ class Appender(AppendState):
         except StorageError as error:
             self.note_failed_write(error)
             raise
-        self.wants_sync = segments.wants_sync
+        self.wants_sync = self.config.limits_unsynced or segments.wants_sync
         self.log_end_offset = Offset(appended.last_offset + 1)
         self._note_producers(records)
         return appended

@@ -167,6 +167,25 @@ def plain(*indexes, value=b"v"):
     return [(at, encode_values([value], timestamp_ms=NOW_MS)) for at in indexes]
 
 
+@pytest.mark.parametrize("acks", [-1, 1])
+@pytest.mark.parametrize("takes_frames", [True, False])
+async def test_the_frame_that_reaches_flush_messages_is_answered_after_its_sync(takes_frames, acks):
+    async with running(1, flush_messages=3) as node:
+        node.request_files, [partition] = node.request, node.partitions
+        client = await Client.connect(node, takes_frames=takes_frames)
+        for offset in range(2, 9):
+            await client.send(frame(plain(0), acks=acks))
+            assert bool(node.to_flush) == (offset % 3 == 2)
+            if node.to_flush:
+                assert client.rows() == []
+                node.to_flush.clear()
+                files, end = partition.files_to_sync()
+                partition.on_flushed(end, files)
+                await client.settle()
+            assert client.rows() == [[(0, offset)]]
+        assert client.dispatched == (0 if takes_frames else 7)
+
+
 def random_frame(rng, node):
     indexes = rng.sample(range(len(node.partitions)), rng.choice([1, 1, 2, 4]))
     indexes += rng.choice([[]] * 20 + [indexes[:1], [99], [-1]])

@@ -13,6 +13,7 @@ from raftkafka.cli.output import counted
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.metadata.decide.topics import PARTITIONS_MAX
 from raftkafka.metadata.group_configs import GROUPS_MAX
+from raftkafka.metadata.ignored_configs import remarks
 from raftkafka.metadata.topic_configs import spelled, why_not_yet
 from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ResourceType
 from raftkafka.model.api.partitions import NewPartitions
@@ -28,6 +29,7 @@ def plan_topics(plan: Plan, wanted: Mapping[str, Topic], state: State, brokers: 
         # Compare what the brokers would store, or a second run would change the topic again.
         topic = replace(listed, configs=spelled(listed.configs, state.feature_level))
         plan.notes += [f"{key} has no effect and is not stored" for key in listed.configs if key not in topic.configs]
+        plan.notes += remarks(ResourceType.TOPIC, topic.configs)
         if name not in existing:
             plan.changes.append(_creation(name, topic))
             continue
@@ -99,6 +101,7 @@ def plan_groups(plan: Plan, wanted: Mapping[str, Group], existing: Mapping[str, 
     for name, group in wanted.items():
         before = existing[name].configs if name in existing else {}
         after = plan.resulting(before, group.configs)
+        plan.notes += remarks(ResourceType.GROUP, group.configs)
         if differing(before, after):
             change = _config_change(ConfigResource(ResourceType.GROUP, name), before, after, group.line)
             needs = {} if after else {Guard.DELETION: "the file lists no config of the group"}

@@ -266,6 +266,8 @@ class Reading:
         for section, fields in sections.items():
             if "election_timeout_min_ms" in fields:
                 fields["election_timeout_max_ms"] = 2 * fields["election_timeout_min_ms"]
+            if "flush_interval_ms" in fields:
+                fields["flush_ms"] = fields["flush_interval_ms"]
             top[section] = replace(getattr(settings, section), **fields)
         return replace(settings, **top)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from raftkafka.model.settings import parsers
-from raftkafka.model.settings.keys.key import COUNT, HOUR_MS, MINUTE_MS, MS, row
+from raftkafka.model.settings.keys.key import COUNT, HOUR_MS, MINUTE_MS, MS, Key, row
 from raftkafka.model.settings.parsers import INT64_MAX, duration, integer
 
 
@@ -137,8 +137,19 @@ KEYS: Final = (
         "when logs are synced to disk: `group` before acks=all is acknowledged, `interval` periodically, `os` when the operating system decides",
         ours=True,
     ),
+    Key(
+        name="log.flush.interval.messages",
+        section="log",
+        field="flush_messages",
+        parse=integer(1, INT64_MAX),
+        is_lenient=True,
+        meaning="number of unsynced records at which a replica syncs its log before it acknowledges",
+    ),
     row(
-        "log.flush.interval.ms", "log.flush_interval_ms", MS, "interval between syncs with `log.flush.policy=interval`"
+        "log.flush.interval.ms",
+        "log.flush_interval_ms",
+        MS,
+        "interval between syncs with `log.flush.policy=interval`; if set, also the default of the topic config `flush.ms`",
     ),
     row(
         "log.journal.bytes",

@@ -144,7 +144,11 @@ def test_the_last_acl_of_a_resource_is_a_denial_in_an_open_cluster():
 def test_other_spellings_and_configs_without_effect_change_nothing():
     before = "topics: {t: {configs: {retention.ms: 5, preallocate: true}}}"
     plan = planned(before, "topics: {t: {configs: {retention.ms: +5, preallocate: True, compression.lz4.level: 3}}}")
-    assert (plan.changes, plan.notes) == ([], ["compression.lz4.level has no effect and is not stored"])
+    assert plan.changes == []
+    assert plan.notes == [
+        "compression.lz4.level has no effect and is not stored",
+        "preallocate has no effect: segments grow as they are written",
+    ]
 
 
 def test_fewer_partitions_and_another_replication_factor_are_mistakes():

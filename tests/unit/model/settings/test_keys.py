@@ -21,6 +21,7 @@ NOT_FROM_A_KEY = {
     "cluster_secret",
     "origin",
     "election_timeout_max_ms",
+    "flush_ms",
     "log",
     "groups",
     "transactions",

@@ -226,6 +226,15 @@ def test_kafka_keys_without_use_are_accepted_with_a_note() -> None:
     assert [note.split(": ")[0] for note in notes] == [f"server.properties:{line}" for line in (1, 2, 3)]
 
 
+def test_the_flush_intervals_are_defaults_of_topics_only_if_they_are_set() -> None:
+    for text, limits in (
+        ("log.flush.interval.ms=1000\nlog.flush.interval.messages=5", (1000, 5)),
+        ("", (2**63 - 1,) * 2),
+    ):
+        log = read(text).settings.log
+        assert (log.flush_ms, log.flush_messages) == limits
+
+
 def test_a_repeated_key_counts_the_last_time() -> None:
     loaded = read("num.partitions=2\n\nnum.partitions=3")
     assert loaded.settings.num_partitions == 3

@@ -1,0 +1,40 @@
+"""Logs the configs that a request sets although they have no effect. Layer 3.
+
+Kafka's responses have no field for a warning, so the controller's log is the only place to tell its clients' operators.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable
+
+from raftkafka.broker.jobs.problems import loop_time
+from raftkafka.metadata.decide import Decision
+from raftkafka.metadata.ignored_configs import remarks
+from raftkafka.model.api.configs import AlterOperation, IncrementalAlterConfigs, ResourceType
+from raftkafka.model.api.topics import CreateTopics
+from raftkafka.model.limited_log import LimitedLog
+from raftkafka.model.slices import sliced
+
+_log = logging.getLogger("raftkafka.controller")
+
+
+class IgnoredConfigsLog:
+    """Its methods run during a decision, so they see only the rows that the caller may change. They may pause."""
+
+    def __init__(self) -> None:
+        self._lines = LimitedLog(_log)
+
+    def created(self, request: CreateTopics, decision: Decision) -> None:
+        for topic in sliced(request.topics if decision.commands else ()):
+            self._note(ResourceType.TOPIC, topic.name, (name for name, _ in sliced(topic.configs)))
+
+    def altered(self, request: IncrementalAlterConfigs) -> None:
+        for each in sliced(() if request.validate_only else request.resources):
+            names = (config.name for config in sliced(each.configs) if config.operation != AlterOperation.DELETE)
+            self._note(each.resource_type, each.resource_name, names)
+
+    def _note(self, resource_type: int, resource: str, names: Iterable[str]) -> None:
+        for remark in sliced(remarks(resource_type, names)):
+            kind = ResourceType(resource_type).name.lower()
+            self._lines.write(logging.WARNING, f"{kind} '{resource[:255]}': {remark}", now=loop_time())
