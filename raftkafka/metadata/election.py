@@ -9,6 +9,7 @@ other change the partition epoch only.
 
 With `min.insync.replicas=1`, a crash of all nodes would leave only the last one to restart eligible, although nothing was
 committed meanwhile. From feature level 14 on, such an ELR is therefore *held* until a working leader confirms its ISR.
+From level 15 on, so is a replica that steps back from a full or hung disk, since the other disks may be no better.
 """
 
 from __future__ import annotations
@@ -36,6 +37,8 @@ class Rules:
     unclean: bool = False
     by_hand: bool = False
     holds_elr: bool = False
+    holds_intact: bool = False
+    """An intact replica that is out of reach joins the ELR. Only a leader that proposes no new member ends an ELR."""
 
     @staticmethod
     def of(configs: Mapping[str, str], defaults: Defaults, *, level: int = 0) -> Rules:
@@ -46,6 +49,7 @@ class Rules:
             min_insync_replicas=int(least) if valid else defaults.min_insync_replicas,
             unclean=defaults.unclean_leader_election if unclean is None else unclean == "true",
             holds_elr=level >= LOG_STATE,
+            holds_intact=level >= HELD_ELR,
         )
 
     def least(self, replicas: tuple[NodeId, ...]) -> int:
@@ -58,6 +62,7 @@ class Rules:
 
 
 _DIGITS_MAX: Final = 10
+HELD_ELR: Final = 15
 
 
 class Log(Enum):
@@ -73,7 +78,10 @@ class Log(Enum):
 
 def changed(partition: PartitionState, rules: Rules, *, isr: tuple[NodeId, ...], leader: NodeId) -> PartitionState:
     """The partition with this ISR and leader, and the ELR that follows; the same object where nothing differs."""
-    return _made(partition, isr=isr, elr=_eligible(partition, rules, isr), leader=leader)
+    # A replica that joins or takes over does not show that the partition commits again.
+    is_held = rules.holds_intact and (set(isr) > set(partition.isr) or leader != partition.leader)
+    elr = _former_members(partition, isr) if is_held else _eligible(partition, rules, isr)
+    return _made(partition, isr=isr, elr=elr, leader=leader)
 
 
 def elected(partition: PartitionState, rules: Rules, active: AbstractSet[NodeId]) -> PartitionState:
@@ -97,17 +105,19 @@ def without(
     active: AbstractSet[NodeId],
     *,
     restarts: bool = False,
+    steps_back: bool = False,
 ) -> PartitionState:
     """The partition after the inactive `node_id` has left its ISR and its leadership.
 
     An intact log stays eligible if the ISR is now too small to commit. A doubtful log does so only if it is the last,
     because then no replica is known to hold more committed records. If the node `restarts` before it was fenced, the
-    rest of the ISR may have crashed with it, so the ELR is held.
+    rest of the ISR may have crashed with it, so the ELR is held. The same goes if it `steps_back` from its disk.
     """
     if not _concerns(partition, node_id, log):
         return partition
     isr = tuple([each for each in partition.isr if each != node_id])
     is_held = rules.holds_elr and rules.min_insync_replicas == 1 and (restarts or bool(partition.elr))
+    is_held = is_held or (rules.holds_intact and (steps_back or bool(partition.elr)))
     elr = _former_members(partition, isr) if is_held else _eligible(partition, rules, isr)
     if log is not Log.INTACT and (log is Log.GONE or isr or elr != (node_id,)):
         elr = tuple([each for each in elr if each != node_id])
@@ -169,7 +179,12 @@ def out_of_reach(
     """
     if node_id not in partition.isr:
         return partition
-    after = without(partition, node_id, Log.INTACT, rules, active - {node_id})
+    others = active - {node_id}
+    if rules.holds_intact and partition.isr == (node_id,):
+        # The members of the ELR take turns, or two that are out of reach would elect each other for ever.
+        later = partition.replicas[partition.replicas.index(node_id) :]
+        others = (others & set(later) & set(partition.elr)) or others
+    after = without(partition, node_id, Log.INTACT, rules, others, steps_back=True)
     return partition if after.leader == NO_NODE else after
 
 

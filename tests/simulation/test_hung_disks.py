@@ -10,7 +10,9 @@ from random import Random
 import pytest
 
 from raftkafka.client import Admin, NewTopic, Producer
+from raftkafka.metadata.election import HELD_ELR
 from raftkafka.metadata.image import PartitionState
+from raftkafka.model.errors import DiskFullError
 from raftkafka.model.settings.values import ControllerSettings, LogSettings, ReplicaSettings
 from tests.simulation.test_goals import run
 from tests.simulation.world import World
@@ -29,6 +31,11 @@ def cluster(nodes: int = 3) -> World:
 def hang(world: World, node_id: int, *prefixes: str) -> None:
     """Without prefixes, the disk answers again."""
     world.nodes[node_id].disk.is_hanging = lambda path: path.startswith(prefixes)
+
+
+def refuse_logs(path: str, _: int) -> None:
+    if path.startswith("/data"):
+        raise DiskFullError(f"cannot write to {path}: no space left on device")
 
 
 def states(world: World, topic: str = "t") -> list[PartitionState]:
@@ -177,5 +184,68 @@ def test_slow_syncs_change_no_role(slow) -> None:
             await write(world, within_s=30)
             assert is_healthy(world)
         assert (controller(world), states(world)) == before
+
+    run(world, scenario)
+
+
+@pytest.mark.parametrize(
+    ("fault", "replicas", "least", "is_busy", "apart_s", "pause_s"),
+    [
+        ("hangs", 3, 1, False, 0, 25),
+        ("hangs", 3, 2, True, 0, 70),
+        ("hangs", 2, 1, True, 0, 70),
+        ("hangs", 3, 1, False, 25, 25),
+        ("is full", 3, 1, False, 0, 10),
+        ("is full", 3, 1, True, 0, 10),
+        ("is full", 2, 1, True, 0, 40),
+    ],
+)
+def test_a_fault_of_all_disks_leaves_complete_replicas_eligible(
+    fault, replicas, least, is_busy, apart_s, pause_s
+) -> None:
+    world = cluster()
+    for node in world.nodes.values():
+        node.features = replace(node.features, highest=max(HELD_ELR, node.features.highest))
+    holders = tuple(range(1, replicas + 1))
+
+    async def scenario(admin: Admin) -> None:
+        configs = (("min.insync.replicas", str(least)),)
+        await admin.create_topics([NewTopic(name="t", assignments=((0, holders),), configs=configs)])
+        await write(world, within_s=5)
+        await admin.create_topics(
+            [
+                NewTopic(
+                    name="other", assignments=((0, (1,)), (1, (2,)), (2, (3,))), configs=(("min.insync.replicas", "1"),)
+                )
+            ]
+        )
+        async with Producer(world.bootstrap, random=Random(3), clock=world.client_clock, busy_poll_us=0) as producer:
+
+            async def keep_writing(topic: str, index: int) -> None:
+                while True:
+                    await producer.send_and_wait(topic, bytes(200), partition=index)
+                    await asyncio.sleep(0 if topic == "t" else 1)
+
+            places = [("other", index) for index in range(3)] + [("t", 0)] * is_busy
+            writers = [asyncio.create_task(keep_writing(*place)) for place in places]
+            await asyncio.sleep(0.2)
+            for node in world.nodes.values():
+                if fault == "hangs":
+                    hang(world, node.node_id, "/data")
+                else:
+                    node.disk.on_write = refuse_logs
+                await asyncio.sleep(apart_s)
+            await asyncio.sleep(pause_s)
+            (during,) = states(world)
+            assert {*during.isr, *during.elr} == set(holders)
+            world.kill(during.leader)
+            for node in world.nodes.values():
+                hang(world, node.node_id)
+                node.disk.on_write = lambda *_: None
+            for writer in writers:
+                writer.cancel()
+            await asyncio.gather(*writers, return_exceptions=True)
+            await write(world, within_s=HANDOVER_S)
+            world.boot(during.leader)
 
     run(world, scenario)

@@ -29,8 +29,9 @@ from raftkafka.model.api.broker_lifecycle import (
     BrokerRegistration,
 )
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NodeId
+from raftkafka.model.ids import NodeId, TopicIdPartition
 from raftkafka.model.settings.values import ControllerSettings
+from raftkafka.model.slices import sliced
 from raftkafka.ports.consensus import Consensus, NotLeaderError, OutcomeUnknownError
 from raftkafka.ports.peer import Peers
 
@@ -63,6 +64,7 @@ class Heartbeats(Service):
         self._on_heartbeat = on_heartbeat
         self._losing: set[NodeId] = set()
         """The brokers whose report of offline replicas is being committed."""
+        self._reported: dict[NodeId, set[TopicIdPartition]] = {}
 
     def routes(self) -> Routes:
         return {BrokerRegistration: ForNodes(serve=self._register), BrokerHeartbeat: ForNodes(serve=self._heartbeat)}
@@ -102,8 +104,12 @@ class Heartbeats(Service):
 
     async def _reports_losses(self, request: BrokerHeartbeat) -> bool:
         if not request.offline_replicas:
+            self._reported.pop(request.broker_id, None)
             return False
-        return await in_slices(any, partitions.losses(self._store.image, request))
+        offline = sliced(request.offline_replicas)
+        keys = (TopicIdPartition(each.topic_id, each.partition) for each in offline)
+        self._reported[request.broker_id] = await in_slices(set, keys)
+        return await in_slices(any, partitions.losses(self._store.image, request, self._reported))
 
     async def _take_losses(self, request: BrokerHeartbeat) -> None:
         """Wait only briefly for the commit. If all disks pause, every broker reports losses and none can be committed,
@@ -113,7 +119,7 @@ class Heartbeats(Service):
 
         async def commit() -> None:
             try:
-                await self._submit(lambda image: partitions.decide_lose_replicas(image, request))
+                await self._submit(lambda image: partitions.decide_lose_replicas(image, request, self._reported))
             except ApiError as error:
                 _log.warning("the offline replicas of broker %d could not be handed over: %s", node_id, error)
             finally:

@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
+from contextlib import suppress
 from enum import Enum
 from typing import Final
 
@@ -28,9 +29,13 @@ LOOK_S: Final = 1.0
 LOOK_MAX_S: Final = 60.0
 """The longest interval between checks of a full disk. The interval doubles whenever the disk fills up again quickly."""
 LOOKS: Final = Backoff(first_s=LOOK_S, max_s=LOOK_MAX_S)
+HANDOVER_S: Final = 1.0
+"""A leader on a full disk waits so long, so that its followers learn what is committed. A successor that does not know
+must commit those records again, and ends the ELR for that, even if its own disk is full too."""
 TRIAL_BYTES: Final = 1 << 20
 """Written and removed again before a disk counts as having space: a quota does not show in its free bytes."""
 TRIAL_FILE: Final = "space-trial"
+SYNC_TRIAL_FILE: Final = "sync-trial"
 
 
 class Health(Enum):
@@ -43,16 +48,19 @@ class Health(Enum):
 
 
 class DiskSpace:
-    """One per log directory. `changed` is called when the disk fills up and when it has space again."""
+    """One per log directory. `changed` is called when the disk fills up, when its leaders may hand over, and when it
+    has space again.
+    """
 
     def __init__(self, disk: Disk, directory: str, *, changed: Callable[[], None]) -> None:
-        self._disk = disk
+        self.disk = disk
         self.directory = directory
         self._changed = changed
         self._fillings = 0
         """How often in a row the disk has filled up soon after it had space again, counted from 1."""
         self._freed_at = float("-inf")
         self._timer: asyncio.TimerHandle | None = None
+        self._handover: asyncio.TimerHandle | None = None
         self._awaited_bytes = 0
         self._warnings = LimitedLog(_log, again_s=LOOK_MAX_S)
         self.catching_up: set[TopicIdPartition] = set()
@@ -72,8 +80,19 @@ class DiskSpace:
             self._fillings = 0
         self._fillings += 1
         self._timer = loop.call_later(LOOKS.delay_s(self._fillings), self._look)
+        if self._handover is None:
+            self._handover = loop.call_later(HANDOVER_S, self._allow_handover)
         _log.error("the log directory %s is full, its partitions take no records: %s", self.directory, error)
         self._changed()
+
+    @property
+    def has_just_filled(self) -> bool:
+        return self._handover is not None
+
+    def _allow_handover(self) -> None:
+        self._handover = None
+        if self.refusal is not None:
+            self._changed()
 
     def takes_copy(self, size_bytes: int) -> bool:
         """Whether a replica that moves here may append this much."""
@@ -87,11 +106,11 @@ class DiskSpace:
 
     def room(self) -> DiskRoom:
         """The size and the free space of the disk, without the size of its logs. Raises StorageError."""
-        return DiskRoom(self._disk.total_bytes(self.directory), self._disk.free_bytes(self.directory), 0)
+        return DiskRoom(self.disk.total_bytes(self.directory), self.disk.free_bytes(self.directory), 0)
 
     def fits_twice(self, size_bytes: int) -> bool:
         """Whether a temporary file of this size leaves as much again for appends. Raises StorageError."""
-        return self._disk.free_bytes(self.directory) >= 2 * size_bytes
+        return self.disk.free_bytes(self.directory) >= 2 * size_bytes
 
     def holds_up_copies(self) -> bool:
         """Whether the records that `takes_copy` last refused would be refused again."""
@@ -102,15 +121,25 @@ class DiskSpace:
     def _leaves_margin(self, size_bytes: int) -> bool:
         if self.catching_up:
             return False
-        disk, path = self._disk, self.directory
+        disk, path = self.disk, self.directory
         try:
             return disk.free_bytes(path) - size_bytes >= margin_bytes(disk.total_bytes(path))
         except StorageError:
             return True  # the write reports it
 
+    async def await_answer(self) -> None:
+        """Wait until the disk has completed or refused a write and its sync. Only one call may run at a time."""
+        trial = f"{self.directory}/{SYNC_TRIAL_FILE}"
+        with suppress(StorageError):  # the next write of a log reports it
+            try:
+                await self.disk.replace(trial, b"\n")
+            except DiskFullError as error:
+                self.refused(error)
+            self.disk.remove(trial)
+
     def close(self) -> None:
-        if self._timer is not None:
-            self._timer.cancel()
+        for timer in filter(None, (self._timer, self._handover)):
+            timer.cancel()
 
     def _look(self) -> None:
         loop = asyncio.get_running_loop()
@@ -122,7 +151,7 @@ class DiskSpace:
         self._changed()
 
     def _has_space(self) -> bool:
-        disk, trial = self._disk, f"{self.directory}/{TRIAL_FILE}"
+        disk, trial = self.disk, f"{self.directory}/{TRIAL_FILE}"
         try:
             margin = margin_bytes(disk.total_bytes(self.directory))
             if disk.free_bytes(self.directory) < max(margin, TRIAL_BYTES):

@@ -36,5 +36,6 @@ def waits_for_disk(partition: Partition) -> bool:
 def should_step_back(partition: Partition) -> bool:
     """True when the replica lacks space or waits for its disk, and is in an ISR that has other members."""
     state = partition.state
-    is_unfit = partition.lacks_space or waits_for_disk(partition)
+    is_finishing = partition.leader is not None and partition.space.has_just_filled
+    is_unfit = (partition.lacks_space and not is_finishing) or waits_for_disk(partition)
     return is_unfit and state is not None and len(state.isr) > 1 and partition.node_id in state.isr

@@ -2,6 +2,9 @@
 
 Layer 3. A proposal is counted for the high watermark from the moment it is made (I5). The leader learns the outcome
 only from the image, so a lost response cannot leave it with a different ISR.
+
+A leader takes the eligibility of another replica only once its own disk has answered, and ends the ELR only when it has
+to. Otherwise a pause of all disks would leave it as the only eligible replica, although it commits nothing (ADR 57).
 """
 
 from __future__ import annotations
@@ -18,16 +21,20 @@ from raftkafka.broker.jobs.problems import ProblemKey, node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.replication.disk_trials import DiskTrials
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.api.broker_lifecycle import AlterPartition, AlterPartitionItem, AlterPartitionResponse
+from raftkafka.model.api.broker_lifecycle import AlterPartition, AlterPartitionItem, AlterPartitionResponse, IsrMember
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import BrokerEpoch, NodeId
+from raftkafka.model.ids import BrokerEpoch, NodeId, Offset
 from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import Probe
+from raftkafka.replica.leader import LeaderState
 
 _log = logging.getLogger("raftkafka.isr")
 
 RETRY_S = 0.1
+HELD_LOOK_S = 0.1
+"""How often the partitions that hold an ELR are checked for new records. A compiled append announces none."""
 PARTITIONS_MAX = 1_000
 """Partitions in one AlterPartition request."""
 REFUSED_GRACE_S = 30.0
@@ -63,7 +70,12 @@ class IsrProposer:
         self._channel = channel
         self._probe = probe
         self._timeout_s = timeout_s
-        self._candidates: dict[Partition, None] = {}
+        self._candidates: dict[Partition, bool] = {}
+        """True if the partition's disk has just answered."""
+        self._trials = DiskTrials(self._on_disk_answered)
+        self._holding: dict[Partition, Offset] = {}
+        """Those whose leader has had no need to end the ELR, each with its log end at that time."""
+        self._holding_task = background.Single(TaskKind.ISR_PROPOSALS, self._watch_holding, of="held ELRs")
         self._proposals: list[tuple[Partition, AlterPartitionItem]] = []
         """Those that leaders count already. They outlast a failure of the task, because only the controller ends them."""
         self._refusals: dict[Partition, _Refusals] = {}
@@ -74,10 +86,54 @@ class IsrProposer:
         leader = partition.leader
         if leader is None or leader.proposed_isr is not None or partition in self._candidates:
             return
-        proposal = leader.isr_proposal(asyncio.get_running_loop().time(), partial(self._may_join, partition))
-        if proposal is None:
-            return
-        self._candidates[partition] = None
+        if self._due_proposal(partition, leader, has_disk_answered=False) is not None:
+            self._candidates[partition] = False
+            self._task.start()
+
+    def _due_proposal(
+        self, partition: Partition, leader: LeaderState, *, has_disk_answered: bool
+    ) -> tuple[IsrMember, ...] | None:
+        """The ISR to propose now. A partition whose proposal has to wait is considered again when the wait ends."""
+        members = leader.isr_proposal(asyncio.get_running_loop().time(), partial(self._may_join, partition))
+        if members is None:
+            return None
+        wanted, isr = {member.node_id for member in members}, set(leader.isr)
+        if wanted > isr:
+            return members  # even a leader whose disk hangs needs a successor
+        if wanted == isr and self._may_hold_elr(partition, leader):
+            self._holding.setdefault(partition, partition.appender.log_end_offset)
+            self._holding_task.start()
+            return None
+        if not has_disk_answered:
+            self._trials.request(partition)
+            return None
+        return members
+
+    def _may_hold_elr(self, partition: Partition, leader: LeaderState) -> bool:
+        """Whether nothing waits for a commit, and a member of the ELR runs. A link copies only if it can commit."""
+        if partition.mirror is not None or not any(map(self._is_eligible, leader.elr)):
+            return False
+        end = partition.appender.log_end_offset
+        if leader.high_watermark == end:
+            return True
+        # The last records before a disk fills up are not worth the only other copies of all the earlier ones.
+        is_stuck = partition.lacks_space and len(leader.isr) == 1 and self._holding.get(partition, end) == end
+        return is_stuck and leader.hw_serves_consumers()
+
+    async def _watch_holding(self) -> None:
+        while self._holding:
+            await runner.pause(HELD_LOOK_S)
+            await in_slices(self._review_holding)
+
+    def _review_holding(self) -> None:
+        for partition in sliced(list(self._holding)):
+            if partition.leader is None or not partition.leader.must_confirm_isr:
+                del self._holding[partition]
+            elif not self._may_hold_elr(partition, partition.leader):
+                self.consider(partition)
+
+    def _on_disk_answered(self, partitions: list[Partition]) -> None:
+        self._candidates.update(dict.fromkeys(partitions, True))
         self._task.start()
 
     def _may_join(self, partition: Partition, node_id: NodeId) -> bool:
@@ -94,25 +150,28 @@ class IsrProposer:
                 self._end_refusals(partition)
 
     async def stop(self) -> None:
+        await self._holding_task.stop()
+        await self._trials.stop()
         await self._task.stop()
 
     async def _run(self) -> None:
         while self._proposals or self._candidates:
             if not self._proposals:
-                chosen = list(islice(self._candidates, PARTITIONS_MAX))
-                for partition in chosen:
+                chosen = list(islice(self._candidates.items(), PARTITIONS_MAX))
+                for partition, _ in chosen:
                     del self._candidates[partition]
                 await in_slices(self._propose, chosen)
             await self._ask([each for each in self._proposals if _still_open(*each)])
             self._proposals = []
             runner.succeeded()
 
-    def _propose(self, chosen: list[Partition]) -> None:
-        now = asyncio.get_running_loop().time
-        for partition in sliced(chosen):
+    def _propose(self, chosen: list[tuple[Partition, bool]]) -> None:
+        for partition, has_disk_answered in sliced(chosen):
             leader = partition.leader
-            members = None if leader is None else leader.isr_proposal(now(), partial(self._may_join, partition))
-            if leader is None or members is None:
+            if leader is None:
+                continue
+            members = self._due_proposal(partition, leader, has_disk_answered=has_disk_answered)
+            if members is None:
                 continue
             leader.on_isr_proposed(members)
             if {member.node_id for member in members} != set(leader.isr):

@@ -6,8 +6,10 @@ in between. Sources: KIP-497, KIP-841, KIP-903.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from collections.abc import Set as AbstractSet
 from functools import partial
+from types import MappingProxyType
 
 from raftkafka.metadata.commands import ChangePartition, LoseReplica
 from raftkafka.metadata.decide import Decision
@@ -18,6 +20,10 @@ from raftkafka.model.api import broker_lifecycle as api
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_BROKER_EPOCH, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced
+
+Reported = Mapping[NodeId, AbstractSet[TopicIdPartition]]
+"""The offline replicas in each broker's latest heartbeat."""
+_NONE_REPORTED: Reported = MappingProxyType({})
 
 
 def decide_alter_partition(image: Image, request: api.AlterPartition) -> Decision:
@@ -51,7 +57,7 @@ def decide_alter_partition(image: Image, request: api.AlterPartition) -> Decisio
     return Decision(commands=commands, respond=respond)
 
 
-def decide_lose_replicas(image: Image, request: api.BrokerHeartbeat) -> Decision:
+def decide_lose_replicas(image: Image, request: api.BrokerHeartbeat, reported: Reported = _NONE_REPORTED) -> Decision:
     """A broker cannot serve some of its replicas: they leave their ISRs, and damaged ones lose their eligibility."""
     broker = image.brokers.get(request.broker_id)
     commands: tuple[LoseReplica, ...] = ()
@@ -65,7 +71,7 @@ def decide_lose_replicas(image: Image, request: api.BrokerHeartbeat) -> Decision
                     partition=lost.partition,
                     damaged=lost.damaged,
                 )
-                for lost in losses(image, request)
+                for lost in losses(image, request, reported)
             ]
         )
     return Decision(
@@ -73,7 +79,9 @@ def decide_lose_replicas(image: Image, request: api.BrokerHeartbeat) -> Decision
     )
 
 
-def losses(image: Image, request: api.BrokerHeartbeat) -> Iterator[api.OfflineReplica]:
+def losses(
+    image: Image, request: api.BrokerHeartbeat, reported: Reported = _NONE_REPORTED
+) -> Iterator[api.OfflineReplica]:
     """The offline replicas in `request` whose loss would change the image."""
     if not request.offline_replicas:
         return
@@ -83,6 +91,11 @@ def losses(image: Image, request: api.BrokerHeartbeat) -> Iterator[api.OfflineRe
         partition = None if topic is None else topic.partition(lost.partition)
         if topic is None or partition is None:
             continue
+        if not lost.damaged and partition.isr == (request.broker_id,) and partition.elr:
+            key = TopicIdPartition(lost.topic_id, lost.partition)
+            successors = [each for each in partition.elr if each in active]
+            if successors and all(key in reported.get(each, ()) for each in successors):
+                continue  # each of them would hand the partition back
         rules = Rules.of(topic.configs, image.defaults, level=image.feature_level)
         leave = partial(replica_lost, level=image.feature_level) if lost.damaged else out_of_reach
         if leave(partition, request.broker_id, rules, active) is not partition:

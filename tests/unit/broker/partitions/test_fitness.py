@@ -2,7 +2,7 @@
 
 import asyncio
 
-from raftkafka.broker.partitions.disk_space import LOOK_MAX_S, Health
+from raftkafka.broker.partitions.disk_space import HANDOVER_S, LOOK_MAX_S, Health
 from raftkafka.broker.partitions.fitness import is_damaged, should_step_back, waits_for_disk
 from raftkafka.model.errors import CorruptionError, DiskFullError, ErrorCode, NoDescriptorError, StorageError
 from raftkafka.model.settings.values import FlushPolicy
@@ -52,10 +52,13 @@ async def test_a_suspect_disk_gives_way_only_if_enough_other_replicas_are_in_syn
         assert found == (waits, steps_back), (health, leader, isr, least)
 
 
-async def test_a_full_disk_concerns_a_replica_once_it_has_led_or_failed_a_write():
+async def test_a_full_disk_concerns_a_replica_once_it_has_led_or_failed_a_write(monkeypatch):
     one = await replica()
     one.follow()
     one.space.refused(FULL)
+    with monkeypatch.context() as full:
+        full.setattr(one.disk, "free_bytes", lambda _: 0)
+        await asyncio.sleep(HANDOVER_S + 0.1)
     one.follow(leader=3, leader_epoch=1)
     assert (one.partition.lacks_space, should_step_back(one.partition)) == (False, False)
     one.lead(leader_epoch=2)

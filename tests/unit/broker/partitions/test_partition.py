@@ -305,9 +305,11 @@ async def test_on_a_full_disk_a_leader_steps_back_for_others_in_sync_and_stays_o
             append(world, three)
         assert refused.value.code is ErrorCode.KAFKA_STORAGE_ERROR
         assert three.check_leader(-1) is three.leader, "it still serves readers"
+        full.setattr(world.disk, "free_bytes", lambda _: 0)
+        assert world.reconciler.offline() == (), "its followers first learn the high watermark"
+        await asyncio.sleep(1.1)
         lost = world.reconciler.offline()
         assert [(each.topic_id, each.damaged) for each in lost] == [(three.topic_partition.topic_id, False)]
-        full.setattr(world.disk, "free_bytes", lambda _: 0)
         world.set_leader(three.topic_partition, 2)
         await asyncio.sleep(5)
         assert three.lacks_space, "it does not follow, so nobody takes it into the ISR again"

@@ -230,6 +230,7 @@ async def test_an_elr_that_the_controller_keeps_is_asked_about_once_and_blocks_n
 ):
     leader, channel.commits = shared.leader, False
     leader.elr = (NodeId(3),)
+    world.send(shared, acks=1)
     proposer.consider(shared)
     await world.until(lambda: not leader.must_confirm_isr)
     channel.commits = True
@@ -237,6 +238,37 @@ async def test_an_elr_that_the_controller_keeps_is_asked_about_once_and_blocks_n
     proposer.consider(shared)
     await world.until(lambda: 3 in leader.isr)
     assert [len(each.partitions[0].new_isr) for each in channel.asked] == [2, 3]
+
+
+async def test_a_leader_ends_the_elr_only_once_it_has_records_to_commit(world, shared, proposer, channel):
+    shared.leader.elr, channel.commits = (NodeId(3),), False
+    proposer.consider(shared)
+    await asyncio.sleep(5)
+    assert channel.asked == []
+    world.send(shared, acks=1)
+    await asyncio.sleep(1)
+    assert len(channel.asked) == 1
+
+
+async def test_a_leader_whose_disk_does_not_answer_removes_no_follower_but_admits_one(world, shared, proposer):
+    answers = asyncio.Event()
+    shared.space.await_answer = answers.wait
+    world.send(shared, acks=1)
+    await asyncio.sleep(31)
+    proposer.sweep([shared])
+    await asyncio.sleep(1)
+    assert shared.leader.isr == (1, 2)
+    for follower in (2, 3):
+        caught_up(world, shared, follower)
+    proposer.consider(shared)
+    await world.until(lambda: shared.leader.isr == (1, 2, 3))
+    world.send(shared, acks=1)
+    await asyncio.sleep(31)
+    proposer.sweep([shared])
+    await asyncio.sleep(1)
+    assert shared.leader.isr == (1, 2, 3)
+    answers.set()
+    await world.until(lambda: shared.leader.isr == (1,))
 
 
 async def test_a_proposal_that_is_always_refused_is_a_problem(world, shared, proposer):

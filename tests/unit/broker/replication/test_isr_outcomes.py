@@ -21,8 +21,14 @@ class Proposing:
 
     def __init__(self, replica) -> None:
         self.replica, self.requests, self.responses = replica, [], asyncio.Queue()
+        self.running = {1, 2, 3}
         self.proposer = isr.IsrProposer(
-            node_id=1, broker_epoch=lambda: 1, is_eligible=lambda _: True, channel=self, probe=NullProbe(), timeout_s=1
+            node_id=1,
+            broker_epoch=lambda: 1,
+            is_eligible=self.running.__contains__,
+            channel=self,
+            probe=NullProbe(),
+            timeout_s=1,
         )
 
     async def ask(self, request, *, timeout_s):
@@ -136,6 +142,7 @@ async def test_a_change_that_is_no_longer_needed_is_not_proposed(leader, change)
 
 async def test_a_refused_confirmation_of_the_isr_is_repeated_without_a_fetch(leader):
     leader.replica.become(elr=(2,), partition_epoch=1)
+    leader.running.clear()
     leader.proposer.consider(leader.replica)
     await leader.decide(REFUSED, partition_epoch=1)
     assert len(leader.requests) == 2
