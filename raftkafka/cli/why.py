@@ -94,28 +94,14 @@ def _no_tiers(error: Exception) -> None:
 async def _offline_replicas(
     admin: Admin, place: TopicPartition, told: DescribePartitionHistoryResponse, timeout_ms: int
 ) -> list[Advice]:
-    import asyncio
-    from contextlib import suppress
-
-    from raftkafka.client.admin.replica_advice import Situation
-    from raftkafka.model.api.replicas import ReplicasOf
+    from raftkafka.client.admin.replica_inquiry import advice_for
     from raftkafka.model.errors import ApiError
-    from raftkafka.model.ids import PartitionIndex
-    from raftkafka.model.topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 
-    wanted = ReplicasOf(topic_id=told.topic_id, partition=PartitionIndex(place.partition))
     try:
-        replicas = await admin.describe_replicas([wanted], wait_ms=min(3_000, timeout_ms // 10))
+        return await advice_for(admin, place, told, timeout_ms)
     except ApiError as error:
         say(f"offline replicas are not shown: {sentence(error)}")
         return []
-    if not any(each.fault for each in replicas):
-        return []
-    level, has_backup = (await admin.describe_cluster()).feature_level, False
-    with suppress(ApiError, TimeoutError):  # only the controller knows the backup
-        backup = await asyncio.wait_for(admin.describe_backup(), timeout_ms / 4_000)
-        has_backup = backup.complete_age_ms >= 0 and place.topic not in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
-    return [*Situation(place=place, told=told, replicas=replicas, feature_level=level, has_backup=has_backup).advice()]
 
 
 @why.command()

@@ -34,6 +34,17 @@ class Edit(NamedTuple):
     content: bytes
 
 
+class Gap(NamedTuple):
+    """The bad bytes of a segment from `start` up to `end`, if any, and the offsets that are lost there."""
+
+    start: int
+    end: int
+    offsets: range
+    next_epoch: int | None
+    """The leader epoch of the whole batch that follows in this segment."""
+    is_log_end: bool
+
+
 class RepairPlan:
     """Call `add` for each segment in order. `epochs` are those that the node has saved, and hold below `known_below`.
 
@@ -52,6 +63,7 @@ class RepairPlan:
         self.edits: dict[int, list[Edit]] = defaultdict(list)
         """By the base offset of their segment."""
         self.lost: list[range] = []
+        self.gaps: list[Gap] = []
         self.undecided: list[range] = []
         """Whole batches that are given up, because the marker of their transaction may be lost."""
         self.corrected = 0
@@ -65,18 +77,18 @@ class RepairPlan:
             raise StartupError(f"too many segments are missing between the offsets {base_offset} and {end}")
         self._segment, self._position, self.end = base_offset, 0, base_offset
         limit = base_offset + RELATIVE_MAX + 1 if is_last else end
-        for found, following in pairwise(chain(_whole_batches(content), [None])):
+        for found, following in pairwise(chain(whole_batches(content), [None])):
             assert found is not None
             batch = self._placed(found, end if following is None else following.base_offset, limit)
             if batch is None:
                 continue
             if batch.position > self._position or (batch.base_offset > self.end and not self._is_sparse):
-                self._lose(content, batch.position, batch.base_offset)
+                self._lose(content, batch.position, batch.base_offset, next_epoch=batch.leader_epoch)
             self._keep(content, found, batch._replace(leader_epoch=self._epoch_of(batch, following)))
         if self._position < len(content) or self.end < end:
             if is_last and self.end >= end:
                 self.cut_bytes = len(content) - self._position
-            self._lose(content, len(content), max(end, self.end))
+            self._lose(content, len(content), max(end, self.end), is_log_end=is_last)
 
     def finish(self, *, may_lack_end: bool) -> None:
         """Call after the last segment. An end that is cut off or may be missing can have held markers too."""
@@ -111,11 +123,14 @@ class RepairPlan:
             self._open[batch.producer_id].append((self._segment, batch))
         self._position, self.end, self._epoch = batch.position + batch.size, batch.last_offset + 1, batch.leader_epoch
 
-    def _lose(self, content: bytearray, position: int, offset: int) -> None:
+    def _lose(
+        self, content: bytearray, position: int, offset: int, *, next_epoch: int | None = None, is_log_end: bool = False
+    ) -> None:
         """Give up everything between the last batch that was kept and this place."""
         offsets = range(self.end, offset)
         if offsets:
             self.lost.append(offsets)
+            self.gaps.append(Gap(self._position, position, offsets, next_epoch, is_log_end))
             if not _is_one_batch_of_records(content, self._position, position, offsets):
                 self._drop_open_transactions()
         self.edits[self._segment].append(Edit(self._position, position, b"".join(self._fillers(offsets))))
@@ -152,7 +167,7 @@ def _is_one_batch_of_records(content: bytearray, start: int, end: int, offsets: 
     return (batch.size, batch.base_offset, batch.last_offset) == (end - start, offsets[0], offsets[-1])
 
 
-def _whole_batches(content: bytearray) -> Iterator[StoredBatch]:
+def whole_batches(content: bytearray) -> Iterator[StoredBatch]:
     """The batches with valid checksums, also after bad bytes."""
     position, is_boundary = 0, True
     while 0 <= position <= len(content) - HEADER_BYTES:

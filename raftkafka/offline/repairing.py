@@ -7,25 +7,27 @@ truth. A segment is copied before it is replaced. An interrupted repair can be r
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncGenerator, Iterable, Iterator
+from collections.abc import AsyncGenerator, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, suppress
+from functools import partial
 from itertools import count, pairwise
 from typing import Final
 
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.metadata.image import Image, PartitionState
-from raftkafka.model.errors import StartupError, UnreadableError
+from raftkafka.model.errors import StartupError
 from raftkafka.model.fields import INT32_MAX
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NodeId, Offset
+from raftkafka.model.ids import NodeId, Offset, TopicId
 from raftkafka.node.raft_contents import read
 from raftkafka.node.raft_files import DIRECTORY_NAME
+from raftkafka.offline.kept_copies import KeptCopies, read_segment
 from raftkafka.offline.repair_plan import RepairPlan
 from raftkafka.offline.replaying import replay_journal
 from raftkafka.ports.disk import Disk
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.cleanup.swap import SWAP_SUFFIX
-from raftkafka.storage.directory.folders import log_name
+from raftkafka.storage.directory.folders import STRAY_SUFFIX, kept_logs, log_name, partition_in_name, read_topic_id
 from raftkafka.storage.directory.log_directory import CLEAN_SHUTDOWN_FILE, LOCK_FILE, META_FILE
 from raftkafka.storage.directory.opening import open_state
 from raftkafka.storage.directory.state import LogName, LogState
@@ -40,8 +42,6 @@ from raftkafka.storage.segment.segment import ABORT_INDEX_SUFFIX, base_offsets, 
 
 KEPT_SUFFIX: Final = ".before-repair"
 _INTERRUPTED: Final = "a repair was interrupted"
-_CHUNK_BYTES: Final = 1 << 20
-_PAGE_BYTES: Final = 4096
 
 
 @frozen
@@ -51,15 +51,20 @@ class Repair:
     log: str
     findings: tuple[str, ...]
     refusal: str = ""
+    other_copies: str = ""
+    """Where the records that the repair gives up may still be."""
 
 
-async def repair(path: str, *, metadata_dir: str | None = None, execute: bool = False) -> AsyncGenerator[Repair, None]:
+async def repair(
+    path: str, *, metadata_dir: str | None = None, execute: bool = False, copies: Sequence[str] = ()
+) -> AsyncGenerator[Repair, None]:
     """Examine a log directory, or one partition's folder in it, and yield the logs that are not sound.
 
-    The write journal is replayed first, as at a start. No other change is made to a log without `execute`.
+    The write journal is replayed first, as at a start. No other change is made to a log without `execute`. Lost batches
+    are taken from the folders in `copies`, and from the copies that this log directory keeps.
 
     Raises:
-        StartupError: the node runs, or `path` or the node's Raft files are not to be found.
+        StartupError: the node runs, or `path` or the node's Raft files are not to be found, or a copy is of no such log.
         StorageError: a disk operation failed.
     """
     with ExitStack() as stack:
@@ -70,16 +75,22 @@ async def repair(path: str, *, metadata_dir: str | None = None, execute: bool = 
         stack.callback(disk.lock(f"{directory}/{LOCK_FILE}").release)
         state = stack.enter_context(closing(open_state(disk, directory)))
         image = _image(disk, metadata_dir or directory)
+        named = _named_copies(disk, directory, names, image, copies)
+        kept = kept_logs(disk, directory)
         for name in names:
             topic = image.topic_by_name(name[0])
             partition = None if topic is None else topic.partition(name[1])
             epoch = INT32_MAX if partition is None else partition.leader_epoch
-            log = _Log(disk, directory, name, state.logs.get(name, LogState()), leader_epoch=epoch)
+            own_copies = [] if topic is None else kept.get((topic.topic_id, name[1]), [])
+            saved = state.logs.get(name, LogState())
+            log = _Log(disk, directory, name, saved, leader_epoch=epoch, copies=[*named.get(name, ()), *own_copies])
             if findings := tuple(log.findings()):
                 refusal = _why_not(partition, state.identity.broker_id)
                 if execute and not refusal:
                     await log.repair(state)
-                yield Repair(log=f"{name[0]}-{name[1]}", findings=findings, refusal=refusal)
+                label = f"{name[0]}-{name[1]}"
+                hint = _other_copies(label, partition, state.identity.broker_id) if log.loses_records else ""
+                yield Repair(log=label, findings=findings, refusal=refusal, other_copies=hint)
 
 
 def _logs_at(disk: Disk, path: str) -> tuple[str, list[LogName]]:
@@ -90,6 +101,42 @@ def _logs_at(disk: Disk, path: str) -> tuple[str, list[LogName]]:
     if name is None or not disk.exists(path):
         raise StartupError(f"{path} is neither a log directory nor a partition's folder in one")
     return disk.real_path(os.path.dirname(path)), [name]
+
+
+def _named_copies(
+    disk: Disk, directory: str, names: list[LogName], image: Image, paths: Sequence[str]
+) -> dict[LogName, list[str]]:
+    """The folders that the operator has named, by the log of which each is a copy."""
+    copies: dict[LogName, list[str]] = {}
+    for path in map(os.path.abspath, paths):
+        topic_id: TopicId | None = read_topic_id(disk, path)
+        # Only its name tells the partition of a folder.
+        number = partition_in_name(path)
+        if topic_id is None or number is None:
+            raise StartupError(f"{path} is not a partition's folder: copy the whole folder, and keep its name")
+        topic = image.topics.get(topic_id)
+        if topic is None or (topic.name, number) not in names:
+            raise StartupError(f"{path} is a copy of another partition, or of an earlier topic with this name")
+        if disk.real_path(path) == disk.real_path(f"{directory}/{topic.name}-{number}"):
+            raise StartupError(f"{path} is the damaged log itself: copy the other broker's folder to another place")
+        copies.setdefault((topic.name, number), []).append(path)
+    return copies
+
+
+def _other_copies(label: str, partition: PartitionState | None, own: NodeId) -> str:
+    others = [] if partition is None else [each for each in partition.replicas if each != own]
+    if partition is None or not others:
+        return ""
+    places = [
+        f"broker {each} may keep its damaged log as {label}.N{STRAY_SUFFIX}"
+        if each in partition.emptied
+        else f"broker {each} has a folder {label}"
+        for each in others
+    ]
+    return (
+        f"these records may be intact elsewhere: {', and '.join(places)}. Copy such a folder to this machine, and name "
+        "it with --from"
+    )
 
 
 def _check_user(directory: str) -> None:
@@ -123,7 +170,9 @@ def _why_not(partition: PartitionState | None, own: NodeId) -> str:
 class _Log:
     """One log, with the plan of its repair. It holds one segment in memory at a time."""
 
-    def __init__(self, disk: Disk, directory: str, name: LogName, saved: LogState, *, leader_epoch: int) -> None:
+    def __init__(
+        self, disk: Disk, directory: str, name: LogName, saved: LogState, *, leader_epoch: int, copies: Sequence[str]
+    ) -> None:
         self._disk = disk
         self._directory = directory
         self._name = name
@@ -137,12 +186,20 @@ class _Log:
             epochs, end = load_epochs(disk, self._path, files) or EpochHistory(), saved.recovery_point
         else:
             epochs, end = EpochHistory(saved.epochs), saved.durable_end
-        self._plan = RepairPlan(
-            epochs,
-            known_below=saved.recovery_point,
-            is_sparse=saved.is_sparse or SPARSE_FILE in files,
-            epoch_max=leader_epoch,
+        is_sparse = saved.is_sparse or SPARSE_FILE in files
+        self._new_plan = partial(
+            RepairPlan, epochs, known_below=saved.recovery_point, is_sparse=is_sparse, epoch_max=leader_epoch
         )
+        self._plan = self._new_plan()
+
+        def epoch_at(offset: int) -> int | None:
+            epoch = epochs.epoch_at(Offset(offset))
+            return epoch if offset < saved.recovery_point and epoch >= 0 else None
+
+        self._copies = KeptCopies(disk, copies, epoch_at=epoch_at, is_sparse=is_sparse) if copies else None
+        self._supplied: dict[str, list[range]] = {}
+        """The offsets that are taken from each copy."""
+        self._to_rewrite: set[int] = set()
         self._outdated: list[int] = []
         """Valid segments that are not as the node has left them."""
         self._examine(end)
@@ -152,16 +209,33 @@ class _Log:
         if self._start < min([end, *bases]):
             bases.insert(0, self._start)
         described = {(each.base_offset, each.next_offset): each.size for each in self._saved.segments}
-        for base, following in pairwise([*bases, end]):
-            content, is_last = self._read(base), base == bases[-1]
+        if self._copies is not None:
+            # Missing segments return as files of their own. One file for all of them could grow too large.
+            bases = sorted({*bases, *(base for base, _ in described if bases and base > bases[0])})
+        self._ends = dict(pairwise([*bases, end]))
+        self._last_base = max(bases, default=0)
+        for base, following in self._ends.items():
+            content, is_last = self._read(base), base == self._last_base
+            for path, offsets in self._fill(content, base).items():
+                self._supplied.setdefault(path, []).extend(offsets)
+                self._to_rewrite.add(base)
             self._plan.add(content, base, following, is_last=is_last)
             is_resized = not is_last and described.get((base, following), len(content)) != len(content)
-            if is_resized and base not in self._plan.edits:
+            if is_resized and base not in self._plan.edits and base not in self._to_rewrite:
                 self._outdated.append(base)
         self._plan.finish(may_lack_end=self._saved.doubt not in ("", _INTERRUPTED))
+        self._to_rewrite.update(self._plan.edits)
+
+    @property
+    def loses_records(self) -> bool:
+        """Whether the repair gives up offsets that a copy could supply."""
+        return any(each.stop > self._start for each in self._plan.lost)
 
     def findings(self) -> Iterator[str]:
         plan = self._plan
+        for path, offsets in self._supplied.items():
+            for each in _joined(offsets, self._start):
+                yield f"{each}: taken from {path}"
         for each in _joined(plan.lost, self._start):
             yield f"{each}: lost"
         for each in _joined(plan.undecided, self._start):
@@ -174,12 +248,12 @@ class _Log:
             yield f"{file_name(base)} is an older copy: records that were compacted or truncated may return"
         if self._saved.doubt:
             yield f"records from offset {plan.end} on may be lost, and their offsets are reused: {self._saved.doubt}"
-        for base in sorted(plan.edits):
+        for base in sorted(self._to_rewrite):
             yield f"{file_name(base)} must be rewritten"
 
     async def repair(self, state: StateFile | TextState) -> None:
         saved = self._saved
-        if changed := [*self._plan.edits, *self._outdated]:
+        if changed := [*self._to_rewrite, *self._outdated]:
             # The next start then derives the indexes, the producers and the aborted transactions from the batches.
             first = Offset(min(changed))
             earlier = tuple([each for each in saved.segments if each.base_offset < first])
@@ -193,7 +267,7 @@ class _Log:
                 if base >= first:
                     self._disk.remove(f"{self._path}/{file_name(base, ABORT_INDEX_SUFFIX)}")
             # Oldest first: a gap must show until the transactions that are open there have been dropped.
-            for base in sorted(self._plan.edits):
+            for base in sorted(self._to_rewrite):
                 self._rewrite(base)
         state.set(self._name, saved._replace(doubt=""))
         await state.save()
@@ -203,8 +277,9 @@ class _Log:
         if content:
             copies = (f"{path}.{number}{KEPT_SUFFIX}" for number in count())
             self._disk.write_atomic(next(each for each in copies if not self._disk.exists(each)), content)
+        self._fill(content, base)
         view, repaired, position = memoryview(content), bytearray(), 0
-        for edit in sorted(self._plan.edits[base]):
+        for edit in sorted(self._plan.edits.get(base, ())):
             repaired += view[position : edit.start]
             repaired += edit.content
             position = edit.end
@@ -212,24 +287,16 @@ class _Log:
         self._disk.write_atomic(path, repaired)
 
     def _read(self, base: int) -> bytearray:
-        """The bytes of a segment, with zeros for the pages that the device cannot return."""
-        if file_name(base) not in self._files:
-            return bytearray()
-        with closing(self._disk.open(f"{self._path}/{file_name(base)}")) as file:
-            content = bytearray(file.size)
+        name = file_name(base)
+        return read_segment(self._disk, f"{self._path}/{name}") if name in self._files else bytearray()
 
-            def fill(position: int, most: int) -> None:
-                found = file.read(position, min(most, len(content) - position))
-                content[position : position + len(found)] = found
-
-            for chunk in range(0, len(content), _CHUNK_BYTES):
-                try:
-                    fill(chunk, _CHUNK_BYTES)
-                except UnreadableError:
-                    for page in range(chunk, min(chunk + _CHUNK_BYTES, len(content)), _PAGE_BYTES):
-                        with suppress(UnreadableError):
-                            fill(page, _PAGE_BYTES)
-        return content
+    def _fill(self, content: bytearray, base: int) -> dict[str, list[range]]:
+        """Put the batches that other copies have into a segment, and return their offsets by copy."""
+        if self._copies is None:
+            return {}
+        trial = self._new_plan()
+        trial.add(content, base, self._ends[base], is_last=base == self._last_base)
+        return self._copies.fill(content, trial.gaps)
 
 
 def _joined(ranges: Iterable[range], start: int) -> Iterator[str]:

@@ -76,6 +76,29 @@ async def test_a_repair_loses_only_the_damaged_batch(new_site, tmp_path, is_kill
     assert (await fill(cluster, 1))[:-1] == before[:4] + before[5:]
 
 
+async def test_a_repair_takes_the_damaged_batch_from_the_copy_that_another_broker_keeps(new_site, tmp_path):
+    cluster = new_site(3, {**PROPERTIES, "min.insync.replicas": "1"})
+    await prepared(cluster, replicas=2)
+    first, last = (await cluster.topic("orders")).partitions[0].replica_nodes
+    before = await fill(cluster)
+    for node_id, number in ((first, 2), (last, 9)):
+        await cluster.stop(node_id)
+        damage_batch(cluster, node_id, number)
+    cluster.start(first, last)
+    await until_advised(cluster, tmp_path, f"0.0-stray on broker {first}")
+    await cluster.stop(last)
+    alone = ("$ rk log repair $DATA   # exits with 1", "orders-0: offset 9: lost", f"... broker {first} ... --from")
+    await shell(cluster, tmp_path / "alone", *alone, node_id=last)
+    cluster.start(last)
+    await shell(
+        cluster, tmp_path / "again", "$ rk why partition orders-0 | grep -e --from   # repeat until it succeeds"
+    )
+    kept = cluster.partition_dir(first, "orders").with_name("orders-0.0-stray")
+    await run(cluster, tmp_path, "repair-from-a-copy", node_id=last, more={"COPY": str(kept)})
+    await cluster.wait_isr_full("orders")
+    assert await read(cluster, "orders") == before
+
+
 async def test_the_advised_restore_brings_every_record_back(new_site, tmp_path):
     backup = {"backup.enable": "true", "backup.interval.ms": "1000", "object.store.url": f"file://{tmp_path}/store"}
     (tmp_path / "store").mkdir()

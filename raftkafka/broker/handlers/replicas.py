@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
+from functools import cache, partial
 from typing import Final
 
 from raftkafka.broker.controller.replica_inquiry import ask_replicas
@@ -11,9 +14,13 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.model.api import replicas as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, DiskFullError, FileError, StorageError
-from raftkafka.model.ids import NO_NODE, Offset, TopicIdPartition
+from raftkafka.model.ids import NO_NODE, Offset, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
+from raftkafka.ports.disk import Disk
 from raftkafka.replica.epochs import EpochHistory
+from raftkafka.storage.directory.folders import kept_logs
+
+_KeptLogs = dict[tuple[TopicId, int], list[str]]
 
 WAIT_MAX_S: Final = 30.0
 _FAULTS: Final = (
@@ -36,11 +43,21 @@ def routes(services: Services) -> Routes:
 
 def _own(services: Services, named: list[TopicIdPartition]) -> list[api.ReplicaState]:
     keys = named or [*services.replicas.lost(), *services.unopened][: api.REPLICAS_MAX]
-    rows = [_state_of(services, key) for key in sliced(keys)]
+    kept = cache(partial(_kept_logs, services))
+    rows = [_state_of(services, key, kept) for key in sliced(keys)]
     return [each for each in rows if each is not None and (named or each.fault)]
 
 
-def _state_of(services: Services, key: TopicIdPartition) -> api.ReplicaState | None:
+def _kept_logs(services: Services, disk: Disk) -> _KeptLogs:
+    kept: _KeptLogs = {}
+    # A listing would block the event loop on a disk that hangs.
+    for directory in () if services.replicas.has_hung_disk else services.settings.log_dirs:
+        with suppress(StorageError):
+            kept |= kept_logs(disk, str(directory.absolute()))
+    return kept
+
+
+def _state_of(services: Services, key: TopicIdPartition, kept: Callable[[Disk], _KeptLogs]) -> api.ReplicaState | None:
     own, state = services.settings.node_id, services.store.image.partition(key)
     if state is None or own not in state.replicas or not services.is_current():
         return None
@@ -52,6 +69,9 @@ def _state_of(services: Services, key: TopicIdPartition) -> api.ReplicaState | N
             row, fault=next(fault.value for kind, fault in _FAULTS if isinstance(error, kind)), cause=str(error)
         )
     elif held is not None:
+        if own not in state.isr and len(state.isr) <= 1:  # it may have what the last eligible replica has lost
+            copies = kept(held.space.disk).get(key)
+            row = replace(row, path=copies[-1] if copies else services.log_dirs.found.path_of(key, held.topic))
         return _reaching(row, held.earliest_offset, held.log.log_end_offset, held.log.epochs)
     elif state.leader == NO_NODE and own in state.emptied and not services.log_dirs.holds(key):
         row = replace(row, fault=api.ReplicaFault.MISSING.value, cause="its log is in none of the log directories")

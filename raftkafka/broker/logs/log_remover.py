@@ -85,7 +85,7 @@ class LogRemover:
     async def set_aside(self, key: TopicIdPartition, state: PartitionState) -> None:
         """Take a damaged log out of use, whether it is open or not. The next `open` creates an empty one.
 
-        Its files are kept for inspection, unless the disk has too few free bytes for both logs. After a StorageError, call it again.
+        Its files are kept, unless the disk has too few free bytes for both logs. After a StorageError, call it again.
         """
         opened = self._table.dir_of[key]
         partition = opened.partitions.pop(key, None)
@@ -103,7 +103,11 @@ class LogRemover:
             kept = opened.directory.set_aside(opened.directory.partition_path(topic, key.partition))
         del self._table.dir_of[key], opened.found[key], opened.damaged[key]
         _log.warning(
-            "%s-%d: the damaged log is kept in %s, a new one is fetched from the leader", topic, key.partition, kept
+            "%s-%d: the damaged log is kept in %s, a new one is fetched from the leader. Keep it until this replica "
+            "is in sync: if the leader's log proves damaged too, `rk log repair --from` takes records from it",
+            topic,
+            key.partition,
+            kept,
         )
         await opened.copies.add(key, kept, state)
 

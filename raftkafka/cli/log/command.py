@@ -132,31 +132,36 @@ def replay(directory: str) -> int:
 @click.option(
     "--metadata-dir", metavar="DIRECTORY", help="Where the node's Raft files are, if not in this log directory."
 )
-def repair(directory: str, execute: bool, metadata_dir: str | None) -> int:
-    """Give up the damaged records of a log that no other replica can replace.
+@click.option(
+    "--from", "copies", metavar="FOLDER", multiple=True, help="Another broker's copy of the log, even a damaged one."
+)
+def repair(directory: str, execute: bool, metadata_dir: str | None, copies: Sequence[str] = ()) -> int:
+    """Repair a damaged log that no other replica can replace.
 
     DIRECTORY is a partition's folder, or an entry of log.dirs. Stop the node, and run this as its user. A write journal
-    is replayed first. Whole batches keep their offsets, and changed segments are kept as *.before-repair. The exit code
-    is 1 if a log still needs a repair or a copy from another replica.
+    is replayed first. Lost batches are taken from each FOLDER, and from the *-stray folders beside the log. The others
+    are given up. Whole batches keep their offsets, and changed segments are kept as *.before-repair. The exit code is 1
+    if a log still needs a repair or a copy from another replica.
     """
     import asyncio
 
-    return asyncio.run(_repair(directory, metadata_dir, execute=execute))
+    return asyncio.run(_repair(directory, metadata_dir, copies, execute=execute))
 
 
-async def _repair(directory: str, metadata_dir: str | None, *, execute: bool) -> int:
+async def _repair(directory: str, metadata_dir: str | None, copies: Sequence[str], *, execute: bool) -> int:
     from raftkafka.cli.output import line
     from raftkafka.offline import repairing
 
     possible = refused = 0
-    async with aclosing(repairing.repair(directory, metadata_dir=metadata_dir, execute=execute)) as results:
+    repairs = repairing.repair(directory, metadata_dir=metadata_dir, execute=execute, copies=copies)
+    async with aclosing(repairs) as results:
         async for each in results:
             if each.refusal:
                 refused += 1
                 line(f"{each.log}: not sound, but left alone: {each.refusal}")
                 continue
             possible += 1
-            for finding in (*each.findings, "repaired") if execute else each.findings:
+            for finding in filter(None, (*each.findings, "repaired" if execute else each.other_copies)):
                 line(f"{each.log}: {finding}")
     if possible:
         line(

@@ -32,7 +32,7 @@ def sentences(name: str, told: DescribePartitionHistoryResponse, offline: Sequen
     """Describe the current state, then the events that led to it, oldest first."""
     events, failed = told.events, {each.node for each in offline}
     if told.leader == NO_NODE:
-        yield f"{name} has no leader: {_why_nobody_leads(told)}."
+        yield f"{name} has no leader: {_why_nobody_leads(told, has_advice=bool(offline))}."
     elif told.leader in failed:
         yield f"{name} can be neither read nor written: the replica of its leader, broker {told.leader}, is offline."
     else:
@@ -81,9 +81,10 @@ def document(told: DescribePartitionHistoryResponse) -> dict[str, Any]:
     }
 
 
-def _why_nobody_leads(told: DescribePartitionHistoryResponse) -> str:
+def _why_nobody_leads(told: DescribePartitionHistoryResponse, *, has_advice: bool) -> str:
     if not told.elr:
-        return "no replica is known to have every committed record; see rk cluster elect-leaders --unclean"
+        last_resort = "" if has_advice else "; see rk cluster elect-leaders --unclean"
+        return f"no replica is known to have every committed record{last_resort}"
     return f"it waits for {_nodes(told.elr, 'broker', ' or ')}, which has every committed record"
 
 

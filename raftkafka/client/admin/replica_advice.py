@@ -18,6 +18,7 @@ _STEPS: Final[dict[int, str]] = {
     ReplicaFault.DISK: "Repair or mount the disk, and restart broker {}. See the runbook log-directory-offline.",
     ReplicaFault.FULL: "Free some space on broker {}. See the runbook disk-filling.",
 }
+_KEPT_SUFFIX: Final = "-stray"
 _NAMES: Final = {each.value: each.name.lower() for each in ReplicaFault}
 
 
@@ -66,8 +67,33 @@ class Situation:
             )
         remedy, command = self._last_resort(offline)
         if offline.fault == ReplicaFault.MISSING:
-            remedy = f"If the log still exists, put it back and restart broker {node}. If not: {remedy}"
+            saving = "".join(
+                f"Save the damaged log that broker {each.node_id} keeps in {each.path}, which may have lost records: "
+                "`rk log dump --deep` shows them. "
+                for each in self._kept_copies(offline)
+            )
+            remedy = f"If the log still exists, put it back and restart broker {node}. If not: {saving}{remedy}"
         return remedy, command
+
+    def _kept_copies(self, lost: ReplicaState) -> list[ReplicaState]:
+        """The other replicas whose `path` is a damaged log. Its damage is hardly ever in the same batch."""
+        return [
+            each
+            for each in self.replicas
+            if each is not lost
+            and each.path
+            and (each.fault == ReplicaFault.DAMAGED or each.path.endswith(_KEPT_SUFFIX))
+        ]
+
+    def _from_copies(self, lost: ReplicaState, copies: Sequence[ReplicaState]) -> tuple[str, str]:
+        """The repair that takes the damaged batches from the folders of these replicas."""
+        places = " and ".join(f"{each.path} on broker {each.node_id}" for each in copies)
+        remedy = (
+            f"The damaged records may be intact in {places}. Stop broker {lost.node_id}, copy such a folder to its "
+            "machine, and run this there with the path of the copy. It shows what a repair recovers and what it loses, "
+            "and changes nothing yet:"
+        )
+        return remedy, shell_command("rk log repair", lost.path, **{"from": [each.path for each in copies]})
 
     def _last_resort(self, lost: ReplicaState) -> tuple[str, str | None]:
         topic, number = self.place
@@ -78,10 +104,14 @@ class Situation:
         chooses_best = self.feature_level >= LOG_STATE
         if best is not None and chooses_best and best.holds_all_of(lost):
             return f"Nothing to do: broker {best.node_id} has all its records, and is about to lead.", None
+        if lost.fault == ReplicaFault.DAMAGED and (kept := self._kept_copies(lost)):
+            return self._from_copies(lost, kept)
         if best is not None and best.end_offset > best.start_offset:
             if lost.fault == ReplicaFault.DAMAGED and best.end_offset < lost.end_offset:
                 other_way = f"`{elect}` would elect broker {best.node_id}, which has the most. {_loss(best, lost)}"
                 other_way = other_way if chooses_best else "An unclean election would lose the newest records"
+                if best.path:
+                    dry_run, repair = self._from_copies(lost, [best])
                 return f"{other_way} that way, so look at a repair first. {dry_run}", repair
             if not chooses_best:
                 return (

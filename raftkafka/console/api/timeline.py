@@ -8,21 +8,26 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from typing import Annotated, Final
 
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.partition_history import cause_words, document, known_cause, sentences
+from raftkafka.client.admin.replica_advice import Advice
+from raftkafka.client.admin.replica_inquiry import advice_for
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.incidents import Incident, Past, TimelineEvent, incidents_of, node_or_none, told
 from raftkafka.console.api.routes import Call, NoQuery, Routes
 from raftkafka.console.api.schema import INT64_MAX, Natural, Range, Says, Size
 from raftkafka.console.context import Context
 from raftkafka.model.api.history import DescribePartitionHistoryResponse, PartitionCause
+from raftkafka.model.errors import ApiError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.slices import sliced
 
 EVENTS_MAX: Final = 2_000
 PARTITIONS_MAX: Final = 1_000
+ADVICE_TIMEOUT_MS: Final = 10_000
 GATHERED_MAX: Final = 20_000
 """Events from which incidents are made: two for each partition of a large cluster."""
 
@@ -156,7 +161,12 @@ async def get_history(call: Call[NoQuery, None]) -> History:
     topic, index = call.path["topic"], call.path["partition"]
     await call.context.broker.partition(topic, index)
     admin = await call.context.clients.admin()
-    past = await admin.describe_partition_history(TopicPartition(topic, index))
+    place = TopicPartition(topic, index)
+    past = await admin.describe_partition_history(place)
+    advice: list[Advice] = []
+    if len(past.isr) < max(2, len(past.replicas)):  # otherwise no replica is known to be offline
+        with suppress(ApiError):  # the user may lack the right to describe replicas
+            advice = await advice_for(admin, place, past, ADVICE_TIMEOUT_MS)
     return History(
         leader=past.leader,
         leader_epoch=past.leader_epoch,
@@ -167,7 +177,7 @@ async def get_history(call: Call[NoQuery, None]) -> History:
         removing=past.removing,
         fenced=past.fenced,
         events=tuple([PastState(**{**each, "isr": tuple(each["isr"])}) for each in document(past)["events"]]),
-        sentences=tuple(sentences(f"{topic}-{index}", past)),
+        sentences=tuple(sentences(f"{topic}-{index}", past, advice)),
     )
 
 

@@ -51,7 +51,8 @@ class DescribeReplicas(Request):
 @frozen
 class ReplicaState:
     """One replica. `last_epoch` is the leader epoch of its last batch. For a damaged or missing log, the epoch and the
-    offsets describe what it held. They are -1 unless the node is certain.
+    offsets describe what it held. They are -1 unless the node is certain. `path` is the folder of an offline log. If at
+    most one other replica is in sync, a working one that is not names the damaged log that it keeps, or else its own.
     """
 
     node_id: BrokerId

@@ -31,6 +31,7 @@ NAME_MAX: Final = 255
 
 _PARTITION: Final = re.compile(r"(?P<topic>[A-Za-z0-9._-]{1,249})-(?P<partition>0|[1-9][0-9]{0,9})")
 _DELETED: Final = re.compile(r"(?P<name>.+)\.[0-9a-f]{32}-delete")
+_KEPT: Final = re.compile(r"(?P<name>.+)\.[0-9]+-stray")
 _FILE_SYSTEMS_OWN: Final = "lost+found"
 
 
@@ -44,6 +45,24 @@ def deleted_log(name: str) -> LogName | None:
     """The log whose directory was renamed to `name` for its deletion. Its topic may be shortened."""
     match = _DELETED.fullmatch(name)
     return None if match is None else log_name(match["name"])
+
+
+def partition_in_name(path: str) -> int | None:
+    """The partition of a log's directory, even if that was set aside."""
+    kept = _KEPT.fullmatch(path)
+    name = log_name(path if kept is None else kept["name"])
+    return None if name is None else name[1]
+
+
+def kept_logs(disk: Disk, directory: str) -> dict[tuple[TopicId, int], list[str]]:
+    """The paths of the logs that were set aside in a log directory, by topic id and partition. May pause."""
+    kept: dict[tuple[TopicId, int], list[str]] = {}
+    for name in sliced(sorted(filter(_KEPT.fullmatch, disk.list_dir(directory)))):
+        path = f"{directory}/{name}"
+        topic_id, partition = read_topic_id(disk, path), partition_in_name(name)
+        if topic_id is not None and partition is not None:
+            kept.setdefault((topic_id, partition), []).append(path)
+    return kept
 
 
 def with_suffix(path: str, suffix: str) -> str:

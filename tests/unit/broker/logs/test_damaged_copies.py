@@ -7,6 +7,7 @@ import pytest
 from raftkafka.broker.logs.damaged_copies import LOOK_S
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import FileError, StorageError
+from raftkafka.storage.segment.segment import base_offsets, file_name
 from tests.unit.broker.logs.journaled_node import FULL, LED_HERE, Node, key_of, settle
 from tests.unit.storage.recovery.log_files import BATCH_BYTES, batch
 
@@ -26,6 +27,11 @@ def started_node():
 def leave_room(node, room_bytes):
     disk = node.disk
     disk.host.used_bytes = disk.capacity_bytes + DiskRoom(disk.capacity_bytes, 0, 0).room_bytes - room_bytes
+
+
+def in_reserve(node):
+    """The room at which the disk's reserve is in use."""
+    return -DiskRoom(node.disk.capacity_bytes, 0, 0).reserve_bytes
 
 
 def make_copy(node, topic):
@@ -72,8 +78,23 @@ async def test_a_copy_goes_only_once_a_replica_that_was_in_sync_is_known_to_work
         await set_aside(node, in_sync=in_sync)
         if now is not None:
             await rebuild(node, now, fetched=fetched)
-        assert await kept_with_room(node, 0) == ([] if is_removed else ["a"]), row
+        assert await kept_with_room(node, in_reserve(node)) == ([] if is_removed else ["a"]), row
         node.logs.drop()
+
+
+async def test_a_copy_whose_only_source_may_be_damaged_too_keeps_the_segments_that_are_not_fetched_yet():
+    node, path = started_node(), "/data/a-0.0-stray"
+    node.disk.make_dir(path)
+    for base in (0, 1, 2, 5, 9):
+        node.disk.write_atomic(f"{path}/{file_name(base)}", bytes(COPY_BYTES))
+    await node.directory.copies.add(key_of("a"), path, state(2))
+    partition = await rebuild(node, state(2), fetched=3)
+    partition.appender.flushed_offset = 3
+    assert await kept_with_room(node, 5 * COPY_BYTES) == ["a"]
+    assert base_offsets(node.disk.list_dir(path)) == [0, 1, 2, 5, 9]
+    assert await kept_with_room(node, 0) == ["a"]
+    assert base_offsets(node.disk.list_dir(path)) == [2, 5, 9]
+    assert await kept_with_room(node, in_reserve(node)) == []
 
 
 async def test_a_copy_stays_while_the_rest_of_its_replacement_fits():

@@ -16,6 +16,9 @@ def replica(node_id, **fields):
     return ReplicaState(node_id=node_id, topic_id=bytes(16), partition=0, **usual | fields)
 
 
+KEPT = "/logs/t-0.0-stray"
+
+
 def report(fault=ReplicaFault.DAMAGED, *, others=(), level=14, has_backup=False, **state):
     rows = [replica(1, fault=fault), *others]
     usual = {"leader": 1, "isr": (1,), "replicas": tuple(each.node_id for each in rows)}
@@ -44,6 +47,14 @@ def report(fault=ReplicaFault.DAMAGED, *, others=(), level=14, has_backup=False,
         ({"others": [replica(2, end_offset=4)]}, "look at a repair first"),
         ({"others": [replica(2, end_offset=2)]}, "rk log repair"),
         ({"others": [replica(2, fault=ReplicaFault.FILE)]}, "Bring the replica on broker 2 online"),
+        ({"others": [replica(2, end_offset=4, path="/logs/t-0")]}, "rk log repair '/my logs/t-0' --from /logs/t-0"),
+        ({"others": [replica(2, end_offset=2, path=KEPT)], "has_backup": True}, f"--from {KEPT}"),
+        ({"others": [replica(2, end_offset=4, path=KEPT)]}, f"may be intact in {KEPT} on broker 2"),
+        ({"others": [replica(2, fault=ReplicaFault.DAMAGED, path="/logs/t-0")]}, "t-0' --from /logs/t-0"),
+        (
+            {"others": [replica(2, end_offset=4, path=KEPT)], "fault": ReplicaFault.MISSING, "leader": -1, "isr": ()},
+            f"Save the damaged log that broker 2 keeps in {KEPT}",
+        ),
     ],
 )
 def test_advice(given, words):
