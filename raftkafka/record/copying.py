@@ -113,7 +113,12 @@ def is_stand_in(header: BatchHeader) -> bool:
     """Whether this is a filler or a link's own abort marker. Both take an offset that the source has removed. Another of its
     replicas may still have a batch there, which is no sign of a difference.
     """
-    return header.base_sequence == STAND_IN_SEQUENCE or (not header.records_count and header.producer_id < 0)
+    return header.base_sequence == STAND_IN_SEQUENCE or is_placeholder(header)
+
+
+def is_placeholder(header: BatchHeader) -> bool:
+    """Whether the batch has neither records nor a producer. Compaction may leave one in the place of any batch."""
+    return not header.records_count and header.producer_id < 0
 
 
 def is_same_batch(ours: BatchHeader, theirs: BatchHeader, *, compacts: bool) -> bool:
@@ -122,7 +127,8 @@ def is_same_batch(ours: BatchHeader, theirs: BatchHeader, *, compacts: bool) -> 
     A batch shows by itself that it was rewritten, so the topic need not compact any more. Only a compressed message of
     the older formats does not: it just begins later. That passes if the topic `compacts`.
     """
-    if ours.last_offset != theirs.last_offset or _origin(ours) != _origin(theirs):
+    has_other_origin = _origin(ours) != _origin(theirs) and not (is_placeholder(ours) or is_placeholder(theirs))
+    if ours.last_offset != theirs.last_offset or has_other_origin:
         return False
     if ours.crc == theirs.crc:
         return True
@@ -145,5 +151,5 @@ def _is_whole(header: BatchHeader) -> bool:
 
 
 def _origin(header: BatchHeader) -> tuple[int, int, int, bool]:
-    """What no compaction changes."""
+    """What no compaction changes, except in a placeholder."""
     return header.producer_id, header.producer_epoch, header.base_sequence, header.is_control

@@ -112,6 +112,12 @@ def emptied(header: BatchHeader) -> bytearray:
     return _sealed(header, b"", attributes, (header.max_timestamp, header.max_timestamp), 0)
 
 
+def placeholder(header: BatchHeader) -> bytearray:
+    """An empty batch that keeps only the offsets, the timestamp and the leader epoch of this one."""
+    attributes = header.attributes & LOG_APPEND_TIME
+    return emptied(header._replace(attributes=attributes, producer_id=-1, producer_epoch=-1, base_sequence=-1))
+
+
 def _sealed(header: BatchHeader, section: Buffer, attributes: int, times: tuple[int, int], count: int) -> bytearray:
     out = bytearray(HEADER_BYTES)
     out += section

@@ -23,6 +23,7 @@ from raftkafka.storage.append.appending import Appended
 from raftkafka.storage.append.compiled_appender import appender_class
 from raftkafka.storage.append.truncation import LogTruncation
 from raftkafka.storage.cleanup.compaction import Compactor
+from raftkafka.storage.cleanup.expiry import Expiry
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
 from raftkafka.storage.cleanup.trimming import LogTrimming
 from raftkafka.storage.config import LogConfig
@@ -90,6 +91,9 @@ class Log:
             disk, directory, self.epochs, unsaved_from=recovered.epochs_unsaved_from
         )
         producers = self._producers = ProducerState(disk, directory, self.producers, recovered.snapshots, self.aborted)
+        was_compacted = segments.has_sparse_mark and (config.compacts or recovered.cleaned_until > 0)
+        unknown_until = segments.active.next_offset if was_compacted else 0
+        self.expiry = Expiry(disk, directory, recovered.names, unknown_until=unknown_until)
         compactor = self.compactor = Compactor(
             disk,
             directory,
@@ -98,6 +102,8 @@ class Log:
             config,
             cleaned_until=recovered.cleaned_until,
             aborted=self.aborted,
+            producers=self.producers,
+            expiry=self.expiry,
             before_swap=partial(_before_swap, segments, producers),
             saved=self.saved,
         )

@@ -7,11 +7,11 @@ The second copies each group of segments up to the end of that range without sup
 Invariants (I14):
 - The last value of every key stays, and offsets never change.
 - A tombstone stays for `delete.retention.ms` after the first cleaning that saw it (KIP-534). It stays longer if an
-  earlier batch is unreadable.
+  earlier batch is unreadable, or while a follower is catching up with it (I20).
 - Aborted records are removed. Once a transaction has no batch left, its marker expires like a tombstone (T11).
 - Batches that cannot be decoded are copied unchanged.
-- An empty batch stays if it is the last of its segment, the first of a leader epoch or the last of a producer id. This
-  preserves segment boundaries, the epoch history and producer sequences.
+- An empty batch stays if it is the last of its segment, the first of a leader epoch or the last of a producer that has
+  not expired. This preserves segment boundaries, the epoch history and producer sequences. It is never a control batch.
 """
 
 from __future__ import annotations
@@ -27,11 +27,12 @@ from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
 from raftkafka.record import rewrite, sifting
 from raftkafka.record.compression import compress
-from raftkafka.record.header import CONTROL, TRANSACTIONAL, BatchHeader, Buffer
+from raftkafka.record.header import CONTROL, DELETE_HORIZON, TRANSACTIONAL, BatchHeader, Buffer
 from raftkafka.record.markers import read_marker
 from raftkafka.record.sifting import TIME_MAX_MS, Plain, Reduced, Sifted
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.epochs import EpochHistory
+from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.cleanup.cleanable import Cleanable, cleanable_part, groups
 from raftkafka.storage.cleanup.cleaned_copy import CleanedCopy
 from raftkafka.storage.cleanup.cleaned_transactions import CleanedTransactions
@@ -43,13 +44,13 @@ from raftkafka.storage.cleanup.cleaning_reader import (
     Workers,
     are_large,
 )
+from raftkafka.storage.cleanup.expiry import Expiry
+from raftkafka.storage.cleanup.last_batches import LastBatches
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.saved_log import SavedLog
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
 
-PRODUCER_BYTES: Final = 192
-"""Memory for the last offset of a producer. A cleaning tracks as many producers as would fit into its key map."""
 DISCARDED_AT_ONCE: Final = 500
 _UNUSED_MAP_BYTES: Final = 4096
 
@@ -78,6 +79,8 @@ class Compactor:
         *,
         cleaned_until: Offset,
         aborted: AbortedTransactions,
+        producers: ProducerTable,
+        expiry: Expiry,
         before_swap: Callable[[Sequence[Segment]], None],
         saved: SavedLog,
     ) -> None:
@@ -89,6 +92,8 @@ class Compactor:
         self._epochs = epochs
         self._config = config
         self._aborted = aborted
+        self._producers = producers
+        self._expiry = expiry
         self._before_swap = before_swap
         self._saved = saved
         self._run: _Run | None = None
@@ -109,8 +114,10 @@ class Compactor:
             self._segments, self._config, cleaned_until=self.cleaned_until, limit=limit, now_ms=now_ms
         )
 
-    async def clean(self, *, limit: Offset, now_ms: int, workers: Workers, key_map_bytes: int) -> Cleaned | None:
-        """Compact the dirty range below the offset `limit`.
+    async def clean(
+        self, *, limit: Offset, committed: Offset, now_ms: int, workers: Workers, key_map_bytes: int
+    ) -> Cleaned | None:
+        """Compact the dirty range below the offset `limit`. No truncation and no crash reaches below `committed`.
 
         Return None if nothing was dirty, or if the cleaning was abandoned because the log was truncated or closed.
 
@@ -121,7 +128,7 @@ class Compactor:
         part = self.cleanable(limit=limit, now_ms=now_ms)
         if part is None:
             return None
-        run = _Run(self, part, now_ms=now_ms, workers=workers, key_map_bytes=key_map_bytes)
+        run = _Run(self, part, committed=committed, now_ms=now_ms, workers=workers, key_map_bytes=key_map_bytes)
         if (cleaned := await self._alone(run, run.clean)) is not None:
             self.cleaned_until = Offset(cleaned.end)
         return cleaned
@@ -134,7 +141,7 @@ class Compactor:
         if self._run is not None:
             return None
         nothing = Cleanable(first_dirty=0, end=0, clean_bytes=0, dirty_bytes=0, overdue=False)
-        run = _Run(self, nothing, now_ms=now_ms, workers=workers, key_map_bytes=_UNUSED_MAP_BYTES)
+        run = _Run(self, nothing, committed=below, now_ms=now_ms, workers=workers, key_map_bytes=_UNUSED_MAP_BYTES)
         return await self._alone(run, partial(run.trim, below))
 
     async def _alone(self, run: _Run, work: Callable[[], Awaitable[Cleaned]]) -> Cleaned | None:
@@ -166,7 +173,9 @@ class Compactor:
 class _Run:
     """One compaction run."""
 
-    def __init__(self, log: Compactor, part: Cleanable, *, now_ms: int, workers: Workers, key_map_bytes: int) -> None:
+    def __init__(
+        self, log: Compactor, part: Cleanable, *, committed: int, now_ms: int, workers: Workers, key_map_bytes: int
+    ) -> None:
         self._log = log
         self._part = part
         self._now_ms = now_ms
@@ -177,10 +186,12 @@ class _Run:
         self._transactions = CleanedTransactions()
         self._useless_markers: list[int] = []
         """Offsets of the markers omitted from the new segment."""
-        self._producers: dict[int, int] = {}
-        self._marked: dict[int, int] = {}
-        """The last marker of each producer."""
-        self._producers_max = max(1, key_map_bytes // PRODUCER_BYTES)
+        self._last_batches = LastBatches(log._producers, committed=committed)
+        self._needed_from = log._expiry.catching_up.first_needed(
+            now_ms=now_ms, delete_retention_ms=log._config.delete_retention_ms
+        )
+        self._expired_until = 0
+        """The end of the last batch of the group from which a tombstone or a marker has expired."""
         self._epochs = log._epochs.copy()
         self._copy: CleanedCopy | None = None
         self._dropped: BatchHeader | None = None
@@ -198,10 +209,6 @@ class _Run:
         log, part = self._log, self._part
         await self._reader.run(partial(self._transactions.load, log._aborted))
         closed = [segment for segment in log._segments if segment.base_offset < part.end]
-        for segment in closed:
-            if segment.base_offset < part.first_dirty:
-                async for batches in self._reader.batches(segment):
-                    await self._reader.run(partial(self._note_producers, batches, part.first_dirty))
         end = self._end = await self._map([segment for segment in closed if segment.next_offset > part.first_dirty])
         before = after = 0
         for group in groups([segment for segment in closed if segment.base_offset < end], log._config, log._aborted):
@@ -223,31 +230,17 @@ class _Run:
 
     # First pass
 
-    def _note_producers(self, batches: list[Batch], end: int) -> None:
-        """Record the last batch of each producer among the batches below `end`."""
-        producers = self._producers
-        for header, _ in sliced(batches):
-            if header.base_offset >= end:
-                return
-            if header.attributes & CONTROL:
-                # Tracked separately, because a marker carries no sequence number.
-                self._marked[header.producer_id] = header.last_offset
-            elif header.producer_id >= 0 and (header.producer_id in producers or len(producers) < self._producers_max):
-                producers[header.producer_id] = header.last_offset
-
     async def _map(self, dirty: list[Segment]) -> int:
         """Map each key to its last offset. Return the offset up to which the keys fit into the map."""
         reader, first_dirty = self._reader, self._part.first_dirty
         for segment in dirty:
-            async for batches, plain in reader.unfolded(
+            async for _, plain in reader.unfolded(
                 segment,
                 lambda header: header.base_offset + header.last_offset_delta >= first_dirty and self._is_live(header),
             ):
                 taken = await reader.run(partial(self._keys.add, plain), in_thread=self._compiled)
-                end = plain[taken][0].base_offset if taken < len(plain) else self._part.end
-                await reader.run(partial(self._note_producers, batches, end))
                 if taken < len(plain):
-                    return end
+                    return plain[taken][0].base_offset
         return self._part.end
 
     def _is_live(self, header: BatchHeader) -> bool:
@@ -265,13 +258,14 @@ class _Run:
         """Replace the segments of `group` with a copy that omits superseded records. Return the size of the copy."""
         log = self._log
         copy = self._copy = CleanedCopy(log._disk, log._directory, group[0])
-        self._rewritten = len(group) > 1
+        self._rewritten, self._expired_until = len(group) > 1, 0
         for segment in group:
             async for batches, plain in self._reader.unfolded(segment, self._may_stay):
                 await self._reader.run(partial(self._write, copy, batches, await self._sift(batches, plain)))
         if self._dropped is not None:
             # The last batch says where the segment ends.
-            copy.add(rewrite.emptied(self._dropped))
+            copy.add(self._placeholder(self._dropped))
+            self._rewritten = self._rewritten or self._dropped.producer_id >= 0
             self._dropped = None
         if copy.next_offset != group[-1].next_offset:
             raise CorruptionError(f"{group[-1].path} ends before {group[-1].next_offset}")
@@ -282,6 +276,9 @@ class _Run:
         await log._saved.before_swap(group[0].base_offset, group[-1].next_offset)
         self._reader.check()
         await self._sync(copy)
+        await log._expiry.before_swap(self._expired_until)
+        self._reader.check()
+        log._expiry.drop_old_marks()
         if self._useless_markers:
             await self._reader.run(self._discard_aborted)
         # From here on, crash recovery uses the new segment even if old segments remain.
@@ -290,6 +287,7 @@ class _Run:
         await log._disk.sync_names(log._directory)
         self._reader.check()
         log._segments.replace(group, copy.finish(group[-1]))
+        log._expiry.catching_up.expired(self._expired_until)
         self._copy = None
         await log._disk.sync_names(log._directory)
         self._reader.check()
@@ -306,14 +304,23 @@ class _Run:
         """What stays of the live batches, by base offset. The records are compressed again."""
         if not plain:
             return {}
-        work = partial(self._keys.sift, plain, self._now_ms, self._horizon_ms, self._unread > 0)
+        keeps_tombstones = self._unread > 0 or plain[-1][0].last_offset >= self._needed_from
+        work = partial(self._keys.sift, plain, self._now_ms, self._horizon_ms, keeps_tombstones)
         results = await self._reader.run(work, in_thread=self._compiled)
         self._unread += results.count(None)
+        if not keeps_tombstones:
+            await self._reader.run(partial(self._note_expired, plain, results))
         in_thread = are_large(batches) or any(
             type(result) is tuple and len(result[0]) > LOOP_UNFOLDED_BYTES_MAX and header.compression
             for (header, _), result in zip(plain, results, strict=True)
         )
         return await self._reader.run(partial(_packed, plain, results), in_thread=in_thread)
+
+    def _note_expired(self, plain: list[Plain], results: list[Sifted]) -> None:
+        """A batch that has lost records after its delete horizon may have lost a tombstone."""
+        for (header, _), result in sliced(zip(plain, results, strict=True)):
+            if header.attributes & DELETE_HORIZON and header.base_timestamp <= self._now_ms and result is not True:
+                self._expired_until = max(self._expired_until, header.next_offset)
 
     def _write(self, copy: CleanedCopy, batches: list[Batch], sifted: dict[int, Sifted]) -> None:
         for header, batch in sliced(batches):
@@ -331,8 +338,8 @@ class _Run:
                     kept = self._rebuilt(header, result)
                 else:
                     kept = None if result is False else batch
-            if kept is None and self._stays_empty(header):
-                kept = rewrite.emptied(header) if header.records_count else batch
+            if kept is None and (empty := self._empty_batch(header)) is not None:
+                kept = batch if empty == batch else empty
             self._dropped = header if kept is None else None
             if kept is not None:
                 self._rewritten = self._rewritten or kept is not batch
@@ -346,29 +353,40 @@ class _Run:
         await self._log._disk.sync(copy.written())
         self._reader.check()
 
-    def _stays_empty(self, header: BatchHeader) -> bool:
-        """Whether the batch must be kept although all its records are removed."""
+    def _empty_batch(self, header: BatchHeader) -> bytearray | None:
+        """What stays of a batch whose records are all removed."""
+        if not header.attributes & CONTROL and self._last_batches.has(header):
+            return rewrite.emptied(header)
         if self._epochs.span_at(header.base_offset - 1)[1] == header.base_offset:
-            return True
-        if header.producer_id < 0 or header.is_control:
-            return False
-        last = self._producers.get(header.producer_id)
-        return last is None or header.last_offset >= last
+            return self._placeholder(header)
+        return None
+
+    def _placeholder(self, header: BatchHeader) -> bytearray:
+        """An empty batch that stays only for its offsets and its leader epoch.
+
+        In the end it has no producer, so that it keeps no marker alive. The first cleaning leaves the producer, by which
+        the links of earlier releases recognize their last batch.
+        """
+        is_first = header.records_count and not header.attributes & CONTROL
+        if is_first and self._last_batches.entry(header.producer_id) is not None:
+            return rewrite.emptied(header)
+        return rewrite.placeholder(header)
 
     def _marker(self, header: BatchHeader, batch: Buffer) -> Buffer | None:
         """Return the control batch, with a delete horizon once it is obsolete. Return None after the horizon."""
+        if not header.records_count:
+            return None  # Kafka and earlier releases leave these. They end no transaction.
         if self._transactions.is_needed(header) or header.base_offset >= self._end or read_marker(batch) is None:
             return batch
-        if header.producer_id not in self._producers and self._marked.get(header.producer_id) == header.last_offset:
-            return batch  # no other batch records the producer's epoch
         horizon = rewrite.delete_horizon_ms(header)
         if horizon is None:
             reduced = sifting.with_horizon(header, rewrite.section_of(batch, header), self._horizon_ms)
             # Cleaning may have been stopped while the records were read.
             self._reader.check()
             return batch if reduced is None else self._rebuilt(header, _compressed(header, reduced))
-        if self._now_ms < horizon:
+        if self._now_ms < horizon or header.base_offset >= self._needed_from or self._last_batches.has(header):
             return batch
+        self._expired_until = max(self._expired_until, header.next_offset)
         self._useless_markers.append(header.base_offset)
         return None
 

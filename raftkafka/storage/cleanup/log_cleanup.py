@@ -88,7 +88,10 @@ class LogCleanup:
             return None
         limit = self._clean_limit(high_watermark)
         self._reach = max(self._reach, min(limit, self._segments.active.base_offset))
-        return await self._compactor.clean(limit=limit, now_ms=now_ms, workers=workers, key_map_bytes=key_map_bytes)
+        committed = min(high_watermark, self._state.flushed_offset)
+        return await self._compactor.clean(
+            limit=limit, committed=committed, now_ms=now_ms, workers=workers, key_map_bytes=key_map_bytes
+        )
 
     def _clean_limit(self, high_watermark: Offset) -> Offset:
         """A record may supersede an older one only if it is durable and not in an open transaction."""

@@ -6,7 +6,12 @@ from collections.abc import Callable
 from typing import Final
 
 from raftkafka.broker.links.leader.lost_markers import LostMarkers
-from raftkafka.broker.links.leader.transactions_in_gaps import before_gap, first_offsets, is_emptied_marker
+from raftkafka.broker.links.leader.transactions_in_gaps import (
+    before_gap,
+    first_offsets,
+    is_emptied_marker,
+    may_replace_marker,
+)
 from raftkafka.model.slices import pause
 from raftkafka.record.copying import SPAN_MAX, filler
 from raftkafka.record.header import read_header
@@ -48,7 +53,7 @@ class LogExtension:
         while new:
             first = read_header(new)
             overdue = markers.sightings.overdue(now_ms)
-            gap_size = first.base_offset - log.log_end_offset
+            gap_size = first.base_offset - log.log_end_offset + may_replace_marker(first)
             if is_emptied_marker(first) and not gap_size and first.producer_id in first_offsets(log):
                 if not markers.abort_emptied(first):
                     return False
@@ -57,6 +62,9 @@ class LogExtension:
             if overdue and gap_size > 0 and source_start <= log.log_end_offset:
                 if not markers.abort_overdue(overdue, gap_size, source_start=source_start, now_ms=now_ms):
                     return False
+                if log.log_end_offset > first.base_offset:
+                    new = new[first.batch_size :]  # A marker has taken the offset of the placeholder.
+                    continue
                 overdue.clear()
             if not self._bridge_to(first.base_offset):
                 return False

@@ -17,7 +17,7 @@ from raftkafka.broker.jobs import runner
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.ids import Offset
 from raftkafka.model.slices import pause, sliced
-from raftkafka.record.copying import PIECE_BYTES
+from raftkafka.record.copying import PIECE_BYTES, is_placeholder
 from raftkafka.record.header import BatchHeader, iter_headers
 from raftkafka.record.iterate import decode_pairs
 from raftkafka.storage.log import Log
@@ -117,8 +117,13 @@ async def producers_with_tombstones(log: Log) -> set[int]:
 
 
 def is_emptied_marker(header: BatchHeader) -> bool:
-    """Compaction keeps the header of some markers that it removes."""
+    """Kafka's compaction keeps the header of some markers that it removes."""
     return header.is_control and not header.records_count
+
+
+def may_replace_marker(header: BatchHeader) -> bool:
+    """Ours leaves a placeholder instead."""
+    return is_placeholder(header) and not header.last_offset_delta
 
 
 def before_gap(piece: memoryview) -> memoryview:
@@ -126,7 +131,7 @@ def before_gap(piece: memoryview) -> memoryview:
     size = 0
     expected = 0
     for _, header in iter_headers(piece):
-        if size and (header.base_offset != expected or is_emptied_marker(header)):
+        if size and (header.base_offset != expected or is_emptied_marker(header) or may_replace_marker(header)):
             break
         size += header.batch_size
         expected = header.next_offset

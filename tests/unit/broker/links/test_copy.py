@@ -15,7 +15,7 @@ from raftkafka.ports.source import Received
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import CONTROL, TRANSACTIONAL, iter_headers, read_header, set_attributes
 from raftkafka.record.markers import Marker, encode_marker
-from raftkafka.record.rewrite import emptied
+from raftkafka.record.rewrite import emptied, placeholder
 
 
 def batch(offset, *values):
@@ -149,6 +149,20 @@ async def test_a_marker_that_the_source_has_emptied_aborts_its_transaction(copyi
     await copying.begin()
     await follow(copying, [*source, batch(3, b"b")])
     assert (copying.copy.divergence, copying.log.log_end_offset) == (None, 4)
+
+
+async def test_a_marker_that_the_source_has_replaced_with_a_placeholder_aborts_its_transaction(copying):
+    await away(copying, DAY_MS + 1, 7)
+    source = [batch(1, b"a"), bytes(placeholder(read_header(in_transaction(2, -1)))), in_transaction(3, 1)]
+    await follow(copying, source)
+    assert (first_offsets(copying.log), copying.log.log_end_offset) == ({7: 3}, 4)
+
+
+async def test_a_last_batch_that_the_source_has_replaced_with_a_placeholder_is_no_difference(copying):
+    await away(copying, 0, 7)
+    await copying.begin()
+    await copying.take(bytes(placeholder(read_header(in_transaction(0, 0)))), batch(1, b"c"))
+    assert (copying.copy.divergence, copying.asks_for) == (None, 2)
 
 
 @pytest.mark.parametrize("removal", ["deleted", "emptied"])

@@ -92,7 +92,7 @@ def after_waits(log, action):
     log.log.saved.before_swap = followed(log.log.saved.before_swap)
 
 
-@pytest.mark.parametrize(("wait", "kept"), [(0, "x a a"), (1, "x a a"), (2, "x a a"), (3, "x a")])
+@pytest.mark.parametrize(("wait", "kept"), [(0, "x a a"), (1, "x a a"), (2, "x a a"), (3, "x a a"), (4, "x a")])
 async def test_a_truncation_during_a_wait_for_the_disk_ends_the_cleaning(wait, kept, monkeypatch):
     monkeypatch.setattr(cleaned_copy, "WRITE_BYTES", 1)
     log, waits, later_steps = await scripted("x a | a b", **COMPACT), count(), []

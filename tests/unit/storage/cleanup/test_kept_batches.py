@@ -4,8 +4,9 @@ import pytest
 
 from raftkafka.record.header import CONTROL, DELETE_HORIZON, TRANSACTIONAL, read_header
 from raftkafka.record.iterate import decode_records
+from raftkafka.record.rewrite import emptied
 from raftkafka.storage.cleanup import cleaned_copy, cleaning_reader
-from raftkafka.storage.cleanup.compaction import PRODUCER_BYTES
+from raftkafka.storage.cleanup.last_batches import LastBatches
 from tests.support import odd_batches
 from tests.support.cleaning import Workers
 from tests.unit.storage.cleanup.scripted import BATCH_BYTES, COMPACT, HORIZON_MS, LOGS, NOW_MS, scripted
@@ -36,7 +37,7 @@ async def test_what_stays_after_one_cleaning(written, kept):
         pytest.param("x a@7t commit@7 a", "x _@7t commit@7 a", id="an empty batch needs its marker"),
         pytest.param("a@7t commit@7 b@7t abort@7 b@7t commit@7", "a@7t commit@7 b@7t commit@7", id="its own only"),
         pytest.param("a@7 b@7t commit@7 b@7t commit@7", "a@7 b@7t commit@7", id="no other write needs it"),
-        pytest.param("x abort@7 abort@7", "x abort@7", id="the last one has the epoch of its producer"),
+        pytest.param("x abort@7 abort@7", "x abort@7 abort@7", id="only they have the epoch of their producer"),
         pytest.param("a@7t commit@7 abort@7", "a@7t commit@7", id="unless the producer has a batch"),
     ],
 )
@@ -90,10 +91,65 @@ async def test_the_producers_of_the_clean_part_count_too():
     assert await log.shown() == "x b@7 a"
 
 
-async def test_the_producers_that_do_not_fit_into_memory_keep_all_their_headers():
+def expire_producers(log):
+    for _ in range(2):  # A producer survives the first check after its last write.
+        log.log.cleanup.expire_producers(now_ms=NOW_MS + 1, expiration_ms=1)
+
+
+@pytest.mark.parametrize(
+    ("written", "kept"),
+    [
+        pytest.param("x a@1 a@2 a@3 a", "x a", id="idempotent"),
+        pytest.param("x a@7t commit@7 b@8t abort@8 abort@9 a", "x a", id="transactional"),
+        pytest.param("a@7t commit@7 a", "_ a", id="the first batch of an epoch"),
+        pytest.param("x a@7t commit@7", "x a@7t commit@7", id="except a record and its marker"),
+    ],
+)
+async def test_nothing_stays_of_an_expired_producer(written, kept):
     log = await scripted(**COMPACT)
-    await log.clean("a a@1 a@2 a@3 a@1 a@2 a@3 a", key_map_bytes=2 * PRODUCER_BYTES)
-    assert await log.shown() == "_ _@3 _@1 _@2 _@3 a"
+    await log.clean(written)
+    expire_producers(log)
+    for number in range(1, 4):
+        await log.clean("z", now_ms=NOW_MS * number)
+    assert await log.shown() == f"{kept} z"
+
+
+async def test_a_marker_that_begins_an_epoch_or_ends_a_segment_leaves_a_batch_that_is_no_marker():
+    log = await scripted(segment_bytes=3 * BATCH_BYTES + 20, **COMPACT)
+    await log.clean("abort@7 x abort@7 | a b c")
+    expire_producers(log)
+    await log.clean("d e f", now_ms=HORIZON_MS)
+    assert await log.shown() == "_ x _ a b c d e f"
+    assert not any(read_header(each).attributes & (CONTROL | TRANSACTIONAL) for each in await LOGS.read_all(log.log))
+
+
+async def test_the_first_batch_of_an_epoch_does_not_keep_its_marker_for_good():
+    log = await scripted(**COMPACT)
+    await log.clean("a@7t commit@7 a@7t commit@7")
+    assert await log.shown() == "_@7t commit@7 a@7t commit@7"
+    for number in range(1, 4):
+        await log.clean("z", now_ms=NOW_MS * number)
+    assert await log.shown() == "_ a@7t commit@7 z"
+
+
+async def test_an_empty_control_batch_from_elsewhere_goes():
+    log = await scripted("x a@7t commit@7", **COMPACT)
+    await log.sync()
+    log.append(emptied(read_header((await LOGS.read_all(log.log))[-1])))
+    await log.clean("z")
+    assert await log.shown() == "x a@7t commit@7 z"
+
+
+@pytest.mark.parametrize("uncommitted", [1, 5])
+async def test_a_producers_last_committed_batch_stays_while_later_ones_may_be_truncated(uncommitted):
+    """The table remembers five batches, so with five later ones only the sequence tells."""
+    log, committed = await scripted("x a@7 a@7" + " b@7" * uncommitted, **COMPACT), 3
+    header = read_header((await LOGS.read_all(log.log))[2])
+    last_batches = LastBatches(log.log.producers, committed=committed)
+    assert last_batches.has(header)
+    assert not last_batches.has(read_header((await LOGS.read_all(log.log))[1]))
+    assert not LastBatches(log.log.producers, committed=committed + 1).has(header)
+    assert not last_batches.has(header._replace(producer_epoch=1))
 
 
 async def test_a_full_key_map_ends_the_cleaning_and_the_next_one_goes_on_there():
@@ -109,7 +165,7 @@ async def test_a_full_key_map_ends_the_cleaning_and_the_next_one_goes_on_there()
 async def test_nothing_after_the_end_of_a_cleaning_is_changed_or_counts():
     log = await scripted(**COMPACT)
     await log.clean("a@7t a@7t a@7t abort@7 x b@7 abort@8", key_map_bytes=1)
-    assert await log.shown() == "_@7t _@7t abort@7 x b@7 abort@8"
+    assert await log.shown() == "_@7t abort@7 x b@7 abort@8"
     assert not any(read_header(each).attributes & DELETE_HORIZON for each in await LOGS.read_all(log.log))
 
 
