@@ -15,10 +15,11 @@ from raftkafka.model.file_region import FileRegion
 
 Bytes = bytes | bytearray | memoryview
 
-Run = tuple[int, int, int, int]
-"""Consecutive valid batches (`storage.read.runs`): their size in bytes, their first offset, the next offset, and what follows.
+Run = tuple[int, int, int, int, int]
+"""Consecutive valid batches (`storage.read.runs`): their size in bytes, their first offset, the next offset, what follows,
+and how many of them have no records.
 
-The last is -1 for damage, 0 for a batch that reaches the end offset, or else the bytes that the next batch needs.
+What follows is -1 for damage, 0 for a batch that reaches the end offset, or else the bytes that the next batch needs.
 """
 
 

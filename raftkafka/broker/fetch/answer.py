@@ -6,19 +6,20 @@ Layer 3. Invariant: records that a thread has read are served only if the checks
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from itertools import compress, count
 from operator import attrgetter, not_
 from typing import Final
 
 from raftkafka.broker.fetch import empty_batches
-from raftkafka.broker.fetch.checks import FetchChecks, aborted_in, respond
+from raftkafka.broker.fetch.checks import FetchChecks, aborted_in, misses_tombstones, respond
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.records import GROUP_READS, Deferred
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.fetch.throttle import ReplicaThrottle
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
+from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_OFFSET, Offset
@@ -43,6 +44,7 @@ class FetchAnswer:
         "_replica",
         "_request",
         "_throttle",
+        "_with_empty",
         "context",
         "is_whole",
         "leaves_backlog",
@@ -69,6 +71,8 @@ class FetchAnswer:
         self._throttle: ReplicaThrottle | None = None
         self._answers: dict[FetchRow, FetchPartitionResponse] = {}
         self._deferred: list[Deferred] = []
+        self._with_empty: dict[FetchRow, Partition] = {}
+        """The rows of a consumer whose entries have empty batches."""
         self._held_bytes = self._downloads = self.offsets = self.size_bytes = 0
         self.leaves_backlog = False
         self.context = context
@@ -83,7 +87,7 @@ class FetchAnswer:
 
     def discard(self) -> None:
         """Forget what the attempt has read."""
-        self._answers, self._deferred = {}, []
+        self._answers, self._deferred, self._with_empty = {}, [], {}
         self.reservation.shrink(0)
 
     def abandon(self) -> None:
@@ -92,8 +96,10 @@ class FetchAnswer:
         if not self.session.is_kept:
             self.session.clear()
 
-    def _entry(self, partition: Partition, wanted: FetchPartition, read: ReadResult) -> FetchPartitionResponse:
-        records = read.records
+    def _entry(self, row: FetchRow, partition: Partition, read: ReadResult) -> FetchPartitionResponse:
+        wanted, records = row.asked, read.records
+        if read.empty_batches and not self._replica:
+            self._with_empty[row] = partition
         size = len(records)
         self._held_bytes += size
         self.offsets += read.next_offset - read.first_offset
@@ -109,6 +115,8 @@ class FetchAnswer:
 
     def answer(self) -> FetchResponse:
         """Build the response, and record in the session what it tells the client."""
+        if self._with_empty:
+            self._drop_empty_batches()
         session = self.session
         rows = session.listed_rows() if self.is_whole else list(self._answers)
         if session.is_kept or self._replica:
@@ -119,6 +127,13 @@ class FetchAnswer:
         if not session.is_kept:
             session.answered(may_go_on=may_go_on and not self.reservation.is_released)
         return self.response(entries)
+
+    def _drop_empty_batches(self) -> None:
+        while self._with_empty:
+            row, partition = self._with_empty.popitem()
+            entry = self._answers[row]
+            records = empty_batches.without_needless(entry.records, partition.log.producers.packed)
+            self._answers[row] = replace(entry, records=records)
 
     def _without_session(self, rows: list[FetchRow]) -> tuple[list[FetchPartitionResponse], bool]:
         """The entries for a client that knows no session, and whether all are free of errors."""
@@ -218,14 +233,14 @@ class FetchAnswer:
         if read is None or (read.unfit_bytes and deferred.is_first):
             return False
         self._held_bytes -= deferred.size
-        self._answers[deferred.row] = self._entry(partition, wanted, read)
+        self._answers[deferred.row] = self._entry(deferred.row, partition, read)
         return True
 
     async def _complete(self, deferred: Deferred) -> None:
         """Finish a read that has failed, has no valid plan, has found a large batch or has seen its partition change."""
         self._held_bytes -= deferred.size
         row, wanted, partition = deferred.row, deferred.wanted, deferred.partition
-        offset, log = wanted.fetch_offset, partition.log
+        offset, log = deferred.local_offset, partition.log
         try:
             # Leadership may have moved during a read, and the log may have been truncated and extended. Batches of a
             # later epoch would hide from a follower that its log diverges below them.
@@ -234,7 +249,9 @@ class FetchAnswer:
             end = self._end_of(partition)
             read = None if deferred.planned is None else deferred.planned.outcome()
             if read is None:
-                read = await log.reads.read_cold(offset, max_bytes=deferred.size, end=end, min_one=False)
+                read = deferred.begun or await log.reads.read_cold(
+                    offset, max_bytes=deferred.size, end=end, min_one=False
+                )
                 if not self._replica:
                     read = await empty_batches.continued(log.reads, read, max_bytes=deferred.size, end=end)
                 if not self._may_serve(deferred):
@@ -243,7 +260,7 @@ class FetchAnswer:
                 read = await log.reads.read_cold(offset, max_bytes=read.unfit_bytes, end=end, min_one=False)
                 if not self._may_serve(deferred):
                     return
-            self._answers[row] = self._entry(partition, wanted, read)
+            self._answers[row] = self._entry(row, partition, read)
             self.leaves_backlog = self.leaves_backlog or read.next_offset < end
         except ApiError as error:
             self._answers[row] = self._checks.refusal(wanted, error.code, self._replica)
@@ -252,7 +269,7 @@ class FetchAnswer:
             self._answers[row] = self._checks.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR, self._replica)
 
     def _may_serve(self, deferred: Deferred) -> bool:
-        """False if the client has gone or has asked for something else.
+        """False if the client has gone or has asked for something else, or if a follower has to start again now.
 
         Raises:
             ApiError: as `FetchChecks.check`, OFFSET_OUT_OF_RANGE.
@@ -261,7 +278,9 @@ class FetchAnswer:
         if row.asked is not deferred.wanted or self.reservation.is_released:
             return False
         partition = self._checks.check(row, self._replica, self._rack_id)
-        if partition is deferred.partition and row.asked.fetch_offset < partition.appender.log_start_offset:
+        if partition is deferred.partition and deferred.local_offset < partition.appender.log_start_offset:
             # The log has forgotten which of the deleted records were aborted.
             raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE)
+        if self._replica and misses_tombstones(partition, row.asked, self._request):
+            return False
         return partition is deferred.partition

@@ -12,7 +12,7 @@ from raftkafka.broker.fetch.throttle import ReplicaThrottle
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.model.api.fetch import AbortedTransaction, EpochEndOffset, FetchPartition, FetchPartitionResponse
+from raftkafka.model.api.fetch import AbortedTransaction, EpochEndOffset, Fetch, FetchPartition, FetchPartitionResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, LeaderEpoch, NodeId, Offset, ProducerId, TopicIdPartition
 from raftkafka.replica import append_rules
@@ -111,6 +111,18 @@ def diverging(partition: Partition, wanted: FetchPartition) -> EpochEndOffset | 
     if epoch < wanted.last_fetched_epoch or end_offset < wanted.fetch_offset:
         return EpochEndOffset(epoch=epoch, end_offset=end_offset)
     return None
+
+
+def misses_tombstones(partition: Partition, wanted: FetchPartition, request: Fetch) -> bool:
+    """Whether a tombstone or a marker may have expired that the follower needs for records that it has (I20)."""
+    expiry, leader = partition.log.expiry, partition.appender.leader
+    if wanted.fetch_offset >= expiry.until or leader is None:
+        return False
+    if wanted.last_fetched_epoch < 0 or wanted.fetch_offset <= partition.appender.log_start_offset:
+        return False  # It has no record that this log could have.
+    if request.replica_id in leader.isr or request.replica_id in leader.elr:
+        return False  # It has all committed records, and `until` is only an upper bound.
+    return not expiry.catching_up.is_complete(request.replica_id, request.replica_epoch)
 
 
 def start_for(partition: Partition, replica: bool) -> Offset:

@@ -1,16 +1,23 @@
-"""Continues a consumer's read past segments that have only empty batches, as compaction and restores leave them.
+"""What a consumer gets of the empty batches that compaction, links and restores leave.
 
-Layer 3. librdkafka takes a response without a record for a sign that its fetch size is too small. It doubles that size,
-and reports MSG_SIZE_TOO_LARGE after about ten such responses. Invariant: the empty batches stay in the response, because
-a link that copies the log needs their producer sequences.
+Layer 3. Clients are tested against Kafka's logs, which have fewer of them. aiokafka and kafka-python fail at an empty
+control batch, and kafka-go at two empty batches in a row. librdkafka takes a response without a record for a sign that
+its fetch size is too small, and reports MSG_SIZE_TOO_LARGE after about ten.
+
+Invariants: the last batch of a read stays, so the consumer's position advances. So do the batches of producers that have
+not expired, because a link that copies the log needs their sequences.
 """
 
 from __future__ import annotations
 
+from collections.abc import Container
 from typing import Final
 
 from raftkafka.model.ids import Offset
-from raftkafka.record.header import HEADER_BYTES, iter_headers
+from raftkafka.model.slices import sliced
+from raftkafka.record.header import CONTROL, HEADER_BYTES, Buffer, read_header
+from raftkafka.record.rewrite import placeholder
+from raftkafka.storage.batches import walk
 from raftkafka.storage.read.log_reads import LogReads
 from raftkafka.storage.read.planned_read import PlannedRead, ReadResult
 
@@ -30,21 +37,38 @@ def may_find_only_empty(planned: PlannedRead, max_bytes: int) -> bool:
 async def continued(reads: LogReads, first: ReadResult, *, max_bytes: int, end: Offset) -> ReadResult:
     """`first`, and what follows it up to a segment with records, within `max_bytes`. Raises as `LogReads.read_cold`."""
     changes = reads.changes
-    parts = [first.records]
+    parts, last = [first], first
     left_bytes = max_bytes - len(first.records)
-    last = first
-    while last.ends_segment and last.next_offset < end and len(parts) <= SEGMENTS_MAX and _has_no_record(last):
+    while last.has_only_empty and last.ends_segment and last.next_offset < end and len(parts) <= SEGMENTS_MAX:
         following = await reads.read_cold(last.next_offset, max_bytes=left_bytes, end=end, min_one=False)
         # After a truncation, the batches that follow may belong to another history.
         if changes != reads.changes or not following.records:
             break
-        last = following
-        parts.append(last.records)
-        left_bytes -= len(last.records)
+        parts.append(last := following)
+        left_bytes -= len(following.records)
     if last is first:
         return first
-    return ReadResult(b"".join(parts), first.first_offset, last.next_offset, last.ends_segment)
+    return ReadResult(
+        records=b"".join([each.records for each in parts]),
+        first_offset=first.first_offset,
+        next_offset=last.next_offset,
+        ends_segment=last.ends_segment,
+        empty_batches=sum([each.empty_batches for each in parts]),
+    )
 
 
-def _has_no_record(read: ReadResult) -> bool:
-    return not any(header.records_count for _, header in iter_headers(read.records))
+def without_needless(records: bytes | memoryview, producers: Container[int]) -> bytes | memoryview:
+    """These verified batches without the empty ones that are no data batch of one of the `producers`. May pause."""
+    view = memoryview(records)
+    parts: list[Buffer] = []
+    start = 0
+    for batch in sliced(walk(view)):
+        if batch.size > HEADER_BYTES or (batch.producer_id in producers and not batch.attributes & CONTROL):
+            continue
+        stop = batch.position + HEADER_BYTES
+        if stop < len(view) or batch.attributes & CONTROL:
+            parts.append(view[start : batch.position])
+            start = stop
+        if stop == len(view) and batch.attributes & CONTROL:
+            parts.append(placeholder(read_header(view, batch.position)))
+    return b"".join([*parts, view[start:]]) if parts else records

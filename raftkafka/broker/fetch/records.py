@@ -12,8 +12,9 @@ from raftkafka.broker.fetch.session import FetchRow
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.api.fetch import FetchPartition
 from raftkafka.model.frozen import frozen
+from raftkafka.model.ids import Offset
 from raftkafka.replica.leader import LeaderState
-from raftkafka.storage.read.planned_read import PlannedRead
+from raftkafka.storage.read.planned_read import PlannedRead, ReadResult
 
 GROUP_READS: Final = 32
 """One switch to a thread serves this many reads. The limit bounds the work on the loop, and the descriptors in use."""
@@ -38,6 +39,12 @@ class Deferred:
     planned: PlannedRead | None
     size: int
     is_first: bool
+    begun: ReadResult | None = None
+    """The empty batches with which the store's part of the log ends. The read goes on after them."""
+
+    @property
+    def local_offset(self) -> Offset:
+        return self.wanted.fetch_offset if self.begun is None else self.begun.next_offset
 
 
 @cache

@@ -15,13 +15,13 @@ from functools import partial
 from typing import Final
 
 from raftkafka.broker.fetch.answer import FetchAnswer
-from raftkafka.broker.fetch.checks import diverging, respond, start_for
+from raftkafka.broker.fetch.checks import diverging, misses_tombstones, respond, start_for
 from raftkafka.broker.fetch.empty_batches import may_find_only_empty
 from raftkafka.broker.fetch.memory import GRANT_MIN_BYTES
 from raftkafka.broker.fetch.records import ON_LOOP_BYTES, Deferred, keep_freed_buffers
 from raftkafka.broker.fetch.session import FetchRow
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.model.api.fetch import FetchPartitionResponse
+from raftkafka.model.api.fetch import START_AGAIN, FetchPartitionResponse
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_NODE, Offset
 from raftkafka.model.slices import sliced_sparsely
@@ -127,6 +127,8 @@ class FetchRequest(FetchAnswer):
                 row.subscribe(partition)
             if self._replica:
                 cut = diverging(partition, wanted)
+                if cut is None and misses_tombstones(partition, wanted, self._request):
+                    cut = START_AGAIN
                 if cut is not None:
                     return replace(respond(partition, wanted, self._replica), diverging_epoch=cut)
             elif self._rack_id and self._checks.select_replica is not None and partition.leader is not None:
@@ -186,8 +188,11 @@ class FetchRequest(FetchAnswer):
         self._is_cut_short = self.leaves_backlog = True
         if not (size := len(read.records)):
             return None
+        if read.has_only_empty and partition.appender.log_start_offset <= read.next_offset < end:
+            self._defer(row, partition, None, max(size, min(max_bytes, room)), max_bytes, begun=read)
+            return None
         self._left_bytes, self._is_first = self._left_bytes - size, False
-        return self._entry(partition, row.asked, read)
+        return self._entry(row, partition, read)
 
     def _read(self, row: FetchRow, partition: Partition, max_bytes: int, end: Offset) -> FetchPartitionResponse | None:
         wanted, reservation, is_first = row.asked, self.reservation, self._is_first
@@ -232,7 +237,7 @@ class FetchRequest(FetchAnswer):
                 return None
         self._left_bytes -= size
         self._is_first = is_first and not size
-        return self._entry(partition, wanted, read)
+        return self._entry(row, partition, read)
 
     def _wanted_bytes(self) -> int:
         """A short response shows whether a new consumer is streaming. If so, its backlog needs no buffers."""
@@ -241,7 +246,14 @@ class FetchRequest(FetchAnswer):
         return self._left_bytes
 
     def _defer(
-        self, row: FetchRow, partition: Partition, planned: PlannedRead | None, size: int, max_bytes: int
+        self,
+        row: FetchRow,
+        partition: Partition,
+        planned: PlannedRead | None,
+        size: int,
+        max_bytes: int,
+        *,
+        begun: ReadResult | None = None,
     ) -> None:
         """Count `size` bytes as read. `answer_deferred` adds the entry."""
         if planned is not None:
@@ -255,6 +267,7 @@ class FetchRequest(FetchAnswer):
                 planned=planned,
                 size=size,
                 is_first=self._is_first,
+                begun=begun,
             )
         )
         self._held_bytes += size

@@ -88,6 +88,7 @@ class Roles:
             raise CorruptionError(f"{replica.log.directory} ends in leader epoch {last_epoch}, which has not begun yet")
 
         appender.begin_epoch(state.leader_epoch)
+        replica.log.expiry.begin_leading(appender.log_end_offset)
         forget_foreign_producers(replica.log, self._promoted)
         self._reset_backlog(replica, has_followers=len(state.replicas) > 1)
         appender.leader = LeaderState(
@@ -169,6 +170,7 @@ class Roles:
         self._reset_backlog(replica, has_followers=False)
         if not keep_commits:
             replica.waiting_commits.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+            replica.log.expiry.catching_up.clear()
         replica.follower_starts.clear()
 
     def _reset_backlog(self, replica: Replica, *, has_followers: bool) -> None:

@@ -1,7 +1,7 @@
 """Applies a leader's fetch response to the logs of a follower: appends, truncates, or starts again at another offset.
 
 Layer 3. `replica.follower` decides where. Invariants: records that the leader has not deleted are truncated only by
-leader epochs, never to the high watermark (KIP-101). Records are applied only if the leader epoch and the log end are
+leader epochs, never to the high watermark (KIP-101), or all at once if the log has missed a tombstone or a marker (I20). Records are applied only if the leader epoch and the log end are
 still those of the request.
 
 A log that ends where the leader's begins cannot always be compared with it. If it has diverged, no marker would end its
@@ -26,7 +26,7 @@ from raftkafka.broker.replication.imports import keeps_import
 from raftkafka.broker.replication.tails import may_differ, shares_last_epoch
 from raftkafka.broker.replication.truncations import Truncations
 from raftkafka.compiled import COMPILED
-from raftkafka.model.api.fetch import EpochEndOffset, FetchPartition, FetchPartitionResponse, FetchResponse
+from raftkafka.model.api.fetch import START_AGAIN, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 from raftkafka.model.ids import Offset, TimestampMs, TopicIdPartition
 from raftkafka.model.slices import pause, sliced
@@ -118,16 +118,19 @@ class Answers:
                 try:
                     if log.appender.log_end_offset in (log.appender.log_start_offset, start):
                         _begin_with_batch(partition, piece)
-                    count = log.append_as_follower(piece, now_ms=now_ms).bytes
+                    end = log.appender.log_end_offset
+                    copied = log.append_as_follower(piece, now_ms=now_ms)
                 except ApiError as error:
                     # The records do not continue this log: fetch again from the log end.
                     cause = f"the leader's response does not continue the log: {error}"
                     _log.warning("%s: %s", partition, cause)
                     followed.back_off(partition, error.code, cause=cause)
                     return appended
-                appended += count
+                if copied.records <= copied.last_offset - end:
+                    log.expiry.copied_gap(end=copied.last_offset + 1, leader_watermark=response.high_watermark)
+                appended += copied.bytes
                 if followed.throttle is not None:
-                    followed.throttle.record(partition, count)
+                    followed.throttle.record(partition, copied.bytes)
                 if followed.reports_syncs or log.appender.wants_sync:
                     self._writer_of(partition).request(partition)
             if followed.session.refused:
@@ -177,13 +180,17 @@ class Answers:
             self._followed.back_off(partition, response.error_code, cause=cause)
         elif response.diverging_epoch is not None and len(partition.log.epochs):
             # A log without epochs has been truncated since the request, and has nothing left to compare.
-            self._truncate(partition, response.diverging_epoch)
+            self._truncate(partition, response)
 
-    def _truncate(self, partition: Partition, diverging: EpochEndOffset) -> None:
-        log = partition.log
-        cut = follower.truncation_offset(
-            epochs=log.epochs, log_end_offset=log.appender.log_end_offset, diverging=diverging
-        )
+    def _truncate(self, partition: Partition, response: FetchPartitionResponse) -> None:
+        log, diverging = partition.log, response.diverging_epoch
+        assert diverging is not None
+        if diverging == START_AGAIN:
+            cut = response.log_start_offset  # A tiered log keeps what the leader has only in the store (O4).
+        else:
+            cut = follower.truncation_offset(
+                epochs=log.epochs, log_end_offset=log.appender.log_end_offset, diverging=diverging
+            )
         if keeps_import(self._followed, partition, cut):
             return
         # After a partial truncation the logs still diverge, so the leader's next response leads here again.
@@ -191,17 +198,7 @@ class Answers:
         if not self._truncations.is_ready(partition, cut):
             self._followed.back_off(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)  # asks again soon, then less often
             return
-        _log.info(
-            "%s: diverges from the leader, truncating from offset %d to %d", partition, log.appender.log_end_offset, cut
-        )
-        if cut < partition.appender.high_watermark:
-            _log.warning(
-                "%s: the leader lacks committed records, so offsets %d to %d are lost. This follows an unclean "
-                "election, a power loss without syncs, or a start from an older copy of a disk",
-                partition,
-                cut,
-                partition.appender.high_watermark - 1,
-            )
+        _report_truncation(partition, cut, starts_again=diverging == START_AGAIN)
         if cut < log.appender.log_start_offset:
             log.truncation.truncate_fully_and_start_at(cut)
         else:
@@ -264,6 +261,28 @@ class Answers:
             return False
         self._followed.back_off(partition, ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE)
         return True
+
+
+def _report_truncation(partition: Partition, cut: Offset, *, starts_again: bool) -> None:
+    end = partition.appender.log_end_offset
+    if starts_again:
+        _log.info(
+            "%s: the leader has compacted the log after offset %d, so this replica may have missed a tombstone or a "
+            "marker: truncating to %d, to copy the log again",
+            partition,
+            end,
+            cut,
+        )
+        return
+    _log.info("%s: diverges from the leader, truncating from offset %d to %d", partition, end, cut)
+    if cut < partition.appender.high_watermark:
+        _log.warning(
+            "%s: the leader lacks committed records, so offsets %d to %d are lost. This follows an unclean "
+            "election, a power loss without syncs, or a start from an older copy of a disk",
+            partition,
+            cut,
+            partition.appender.high_watermark - 1,
+        )
 
 
 def _start_at_end(partition: Partition) -> None:

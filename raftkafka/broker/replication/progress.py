@@ -6,12 +6,12 @@ to that offset (I3).
 
 from __future__ import annotations
 
-from raftkafka.broker.fetch.checks import diverging
+from raftkafka.broker.fetch.checks import diverging, misses_tombstones
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.followed import BEYOND_END, OFFER_BYTES
-from raftkafka.model.api.fetch import Fetch
+from raftkafka.model.api.fetch import Fetch, FetchPartition
 from raftkafka.model.ids import NO_OFFSET, BrokerEpoch, NodeId, Offset
 from raftkafka.model.slices import sliced_rows
 
@@ -64,6 +64,8 @@ def _note(row: FetchRow, partition: Partition, request: Fetch) -> None:
     # Only this node has written the records of its own epoch, so a log that ends in it does not diverge.
     if wanted.last_fetched_epoch != partition.appender.leader_epoch and diverging(partition, wanted) is not None:
         return
+    if request.replica_id not in leader.isr and not _note_catching_up(partition, wanted, request):
+        return
     row.noted_epoch = partition.appender.leader_epoch
     on_replica_fetch(
         partition,
@@ -73,6 +75,18 @@ def _note(row: FetchRow, partition: Partition, request: Fetch) -> None:
         broker_epoch=request.replica_epoch,
         log_start_offset=wanted.log_start_offset,
     )
+
+
+def _note_catching_up(partition: Partition, wanted: FetchPartition, request: Fetch) -> bool:
+    """False if the follower has to start again."""
+    if misses_tombstones(partition, wanted, request):
+        return False
+    expiry = partition.log.expiry
+    if wanted.fetch_offset < max(partition.appender.high_watermark, expiry.until):
+        expiry.catching_up.note(request.replica_id, request.replica_epoch, wanted.fetch_offset)
+    else:
+        expiry.catching_up.forget(request.replica_id)
+    return True
 
 
 def on_replica_fetch(

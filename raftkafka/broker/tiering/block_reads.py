@@ -15,6 +15,7 @@ from contextlib import suppress
 from itertools import islice
 from typing import Final, NamedTuple
 
+from raftkafka.broker.fetch.empty_batches import SEGMENTS_MAX
 from raftkafka.broker.object_store.cache import NotLoadedError
 from raftkafka.broker.object_store.objects import BlockKey, Objects, key_of
 from raftkafka.broker.partitions.partition import Partition
@@ -72,6 +73,26 @@ def read(objects: Objects, partition: Partition, offset: Offset, *, max_bytes: i
         offsets = range(unread.end, min(end, partition.log.log_start_offset))
         with suppress(NotLoadedError, StoreError):  # The read that needs the object meets the error again.
             _read_ahead(objects, directory, manifest, offsets, depth)
+    return result
+
+
+def read_next_records(
+    objects: Objects, partition: Partition, offset: Offset, *, max_bytes: int, end: Offset
+) -> ReadResult:
+    """As `read`, but pass over blocks that have only empty batches. `broker.fetch.empty_batches` says why.
+
+    Each of them may need a download, so the place is noted, and the next attempt resumes there.
+    """
+    notes = objects.lists.notes
+    note_key = (objects.directory(partition.topic_partition), partition.head.manifest, offset, "records")
+    end_in_store = min(end, partition.log.log_start_offset)
+    if offset < (noted := notes.get(note_key) or offset) < end_in_store:
+        offset = noted
+    for _ in range(SEGMENTS_MAX):
+        result = read(objects, partition, offset, max_bytes=max_bytes, end=end)
+        if not result.has_only_empty or result.next_offset >= end_in_store:
+            break
+        offset = notes[note_key] = result.next_offset
     return result
 
 

@@ -57,7 +57,7 @@ class ObjectStoreTier:
         """Read from the cache, without waiting. None means that a download runs; `wake` is called when to try again."""
         try:
             with self._reading(partition):
-                return block_reads.read(self._objects, partition, offset, max_bytes=max_bytes, end=end)
+                return block_reads.read_next_records(self._objects, partition, offset, max_bytes=max_bytes, end=end)
         except NotLoadedError as missing:
             missing.waiters[wake] = None
             return None

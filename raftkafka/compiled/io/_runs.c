@@ -3,7 +3,7 @@
  *
  * A read is a tuple of a descriptor, a position, a size and rules. Its result is the run with its bytes, or None if the
  * run is incomplete. Python then repeats the read, and reports the error if there is one. A read without `keeps` only
- * verifies, and gives empty bytes.
+ * verifies, and gives empty bytes. It gives None if it meets an empty batch, because a consumer may not get that one.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -38,8 +38,8 @@ static int begin_run(Run *run, PyObject *rules, long long limit)
 
 static PyObject *tuple_of(const Run *run)
 {
-    return Py_BuildValue("(LLLL)", (long long)run->size, (long long)run->first_offset, (long long)run->next_offset,
-                         (long long)run->following);
+    return Py_BuildValue("(LLLLL)", (long long)run->size, (long long)run->first_offset, (long long)run->next_offset,
+                         (long long)run->following, (long long)run->empty_batches);
 }
 
 /* Returns false with an exception. */
@@ -68,7 +68,7 @@ static void continue_read(Read *read, uint8_t *scratch, int may_wait)
 /* Only verified bytes reach Python: the rest of the buffer is freed. */
 static PyObject *result_of(Read *read)
 {
-    if (!run_is_complete(&read->run))
+    if (!run_is_complete(&read->run) || (read->run.empty_batches && !PyBytes_GET_SIZE(read->records)))
         Py_RETURN_NONE;
     if (PyBytes_GET_SIZE(read->records) > read->run.size &&
         _PyBytes_Resize(&read->records, (Py_ssize_t)read->run.size) < 0)

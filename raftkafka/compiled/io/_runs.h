@@ -36,7 +36,7 @@ enum { RULE_BASE_OFFSET, RULE_END, RULE_GAPS_BELOW, RULE_EPOCH, RULES_MIN };
 
 typedef struct {
     /* The result, as in `ports.disk.Run`. */
-    int64_t size, first_offset, next_offset, following;
+    int64_t size, first_offset, next_offset, following, empty_batches;
 
     int64_t limit, end, gaps_below, epoch;
     const uint8_t *epochs, *epochs_stop;
@@ -99,6 +99,7 @@ static inline int run_add(Run *run, const uint8_t *batch, int64_t size_max)
     if (!run->size)
         run->first_offset = base;
     run->size += size;
+    run->empty_batches += size == RUN_HEADER_BYTES;
     run->next_offset = base + last_delta + 1;
     run->following = RUN_HEADER_BYTES;
     return 1;

@@ -95,6 +95,10 @@ class EpochEndOffset:
     end_offset: Offset
 
 
+START_AGAIN: Final = EpochEndOffset(epoch=NO_EPOCH, end_offset=NO_OFFSET)
+"""Tells a follower to drop its records and to copy the log again. Every release does so for logs without a common epoch."""
+
+
 @frozen
 class AbortedTransaction:
     """The consumer skips the records of `producer_id` from `first_offset` to that producer's next marker."""

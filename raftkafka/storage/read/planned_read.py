@@ -36,10 +36,16 @@ class ReadResult:
     next_offset: Offset
     ends_segment: bool = False
     """Whether the last batch is the last of its segment. One read of a log never spans two segments."""
+    empty_batches: int = 0
+    """How many batches have no records. A region has none of these."""
     unfit_bytes: int = 0
     """If there are no records because the first batch exceeds the limit: the size of that batch."""
     aborted: AbortedTransactions | None = None
     """For records from the object store, the aborted transactions there. The log has those of its own records."""
+
+    @property
+    def has_only_empty(self) -> bool:
+        return 0 < self.empty_batches * HEADER_BYTES == len(self.records)
 
 
 class Hints:
@@ -118,7 +124,7 @@ class PlannedRead:
         first_offset: Any
         next_offset: Any
         records: Any
-        (size, first_offset, next_offset, following), records = read
+        (size, first_offset, next_offset, following, empty_batches), records = read
         if size > max_bytes:
             return self._nothing(size)
         if not size:
@@ -128,7 +134,7 @@ class PlannedRead:
             return self._nothing(following)
         segment, stop = self.segment, self.position + size
         self.hints.remember(next_offset, (segment, stop, next_offset))
-        return ReadResult(records, first_offset, next_offset, stop >= segment.size)
+        return ReadResult(records, first_offset, next_offset, stop >= segment.size, empty_batches)
 
     def _nothing(self, unfit_bytes: int) -> ReadResult:
         return ReadResult(records=b"", first_offset=self.offset, next_offset=self.offset, unfit_bytes=unfit_bytes)

@@ -42,31 +42,32 @@ def sound_run_in_python(buffer: Bytes, rules: bytes, /) -> Run:
     expected, end, gaps_below, epoch, *later = memoryview(rules).cast("q")
     later.reverse()
     view, limit = memoryview(buffer), len(buffer)
-    position, first = 0, expected
+    position, first, empty = 0, expected, 0
     while limit - position >= HEADER_BYTES:
         base, length, leader_epoch, magic, crc, last_delta = _SHAPE(buffer, position)
         size, last = length + LENGTH_OVERHEAD, base + last_delta
         if magic != MAGIC or size < HEADER_BYTES or last_delta < 0:
-            return position, first, expected, DAMAGED
+            return position, first, expected, DAMAGED, empty
         if base != expected and (base < expected or last >= gaps_below):
-            return position, first, expected, DAMAGED
+            return position, first, expected, DAMAGED, empty
         while later and base >= later[-1]:
             later.pop()
             epoch = later.pop()
         if leader_epoch != epoch:
-            return position, first, expected, DAMAGED
+            return position, first, expected, DAMAGED, empty
         if size > limit - position:
-            return position, first, expected, size
+            return position, first, expected, size, empty
         # The checksum comes before `end`: a damaged batch may appear to extend past it.
         if crc32c(view[position + CRC_START : position + size]) != crc:
-            return position, first, expected, DAMAGED
+            return position, first, expected, DAMAGED, empty
         if last >= end:
-            return position, first, expected, 0
+            return position, first, expected, 0, empty
         if not position:
             first = base
         position += size
+        empty += size == HEADER_BYTES
         expected = last + 1
-    return position, first, expected, HEADER_BYTES
+    return position, first, expected, HEADER_BYTES, empty
 
 
 IS_COMPILED: Final = load("io._runs")

@@ -117,12 +117,12 @@ def read(
     unread = content[-block.size :]
     base_offset: int = block.start
     if offset > block.start:
-        skipped_bytes, _, base_offset, _ = _valid_run(index, unread, block.start, offset)
+        skipped_bytes, _, base_offset, _, _ = _valid_run(index, unread, block.start, offset)
         unread = unread[skipped_bytes:]
 
     # With at least a header, the run tells the size of a batch that does not fit.
     window = unread[: max(max_bytes, HEADER_BYTES)]
-    size, first_offset, next_offset, needed_bytes = _valid_run(index, window, base_offset, end)
+    size, first_offset, next_offset, needed_bytes, empty_batches = _valid_run(index, window, base_offset, end)
     if not size or size > max_bytes:
         nothing = ReadResult(
             records=b"",
@@ -141,6 +141,7 @@ def read(
         first_offset=Offset(first_offset),
         next_offset=Offset(next_offset),
         ends_segment=next_offset >= block.end,
+        empty_batches=empty_batches,
         aborted=index.aborted,
     )
     return result, block._replace(start=Offset(next_offset), size=len(unread) - size)
@@ -149,7 +150,7 @@ def read(
 def _valid_run(index: Index, content: memoryview, base_offset: int, end: int) -> Run:
     """Verify the whole batches at the start of `content` that end below `end`. Compaction may have left gaps anywhere."""
     run = runs.run_in(content, runs.rules_of(base_offset, end, INT64_MAX, index.epochs))
-    _, _, next_offset, what_follows = run
+    _, _, next_offset, what_follows, _ = run
     if what_follows == runs.DAMAGED:
         raise CorruptionError(f"the batch at offset {next_offset} is invalid")
     return run

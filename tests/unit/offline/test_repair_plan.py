@@ -39,7 +39,7 @@ def given_up(batches, damaged, *, knows_epochs=True):
     plan.add(content, 0, end, is_last=True)
     for edit in sorted(plan.edits[0], reverse=True):
         content[edit.start : edit.end] = edit.content
-    size, _, reached, _ = sound_run_in_python(content, rules_of(0, end, end * is_sparse, EPOCHS))
+    size, _, reached, *_ = sound_run_in_python(content, rules_of(0, end, end * is_sparse, EPOCHS))
     assert (size, reached) == (len(content), end)
     named = {offset for each in (*plan.lost, *plan.undecided) for offset in each}
     kept = [content[each.position :][: each.size] for each in walk(content) if each.size > HEADER_BYTES]

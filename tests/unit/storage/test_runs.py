@@ -62,8 +62,9 @@ def test_the_twins_agree(log):
         file.write(b"abc" + content)
         read, expected = (file.fileno(), 3, size, rules), (run, content[: run[0]])
         assert _runs.results(_runs.prepare((read,), True), True) == [expected]
-        assert _runs.results(_runs.prepare((read, read), False), True) == [(run, b"")] * 2
-        assert _runs.read_cached(read, False) in ((run, b""), None)
+        unkept = None if run[4] else (run, b"")  # A region has no empty batches.
+        assert _runs.results(_runs.prepare((read, read), False), True) == [unkept] * 2
+        assert _runs.read_cached(read, False) in (unkept, None)
         assert _runs.read_cached(read, True) in (expected, None)  # some file systems do not tell what is cached
 
 
@@ -97,7 +98,7 @@ async def test_each_stretch_reports_its_own_failure(tmp_path):
         failed, closed, short = await reading
     assert str(failed) == f"cannot read {only_writes.name}: {os.strerror(errno.EBADF)}"
     assert str(closed) == f"{only_writes.name} is closed"
-    assert short == ((len(first), 0, 1, len(second)), first)
+    assert short == ((len(first), 0, 1, len(second), 0), first)
     assert [file.descriptor for file in files] == [-1] * 3
 
 

@@ -1,6 +1,8 @@
-"""A consumer's response goes on past segments that compaction has emptied. A follower's does not."""
+"""A consumer's response goes on past segments that compaction has emptied, and lacks needless batches. A follower gets all."""
 
 from __future__ import annotations
+
+from functools import partial
 
 import pytest
 
@@ -9,7 +11,9 @@ from raftkafka.broker.logs.cleaner import LogCleaner, LoopWorkers
 from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.record.build import encode_records
-from raftkafka.record.header import HEADER_BYTES, iter_headers
+from raftkafka.record.header import HEADER_BYTES, iter_headers, read_header, stamp
+from raftkafka.record.markers import Marker, encode_marker
+from raftkafka.record.rewrite import emptied
 from raftkafka.storage.read import runs
 
 EMPTIED = 12
@@ -42,9 +46,17 @@ async def compacted(world, *replicas):
     return partition
 
 
-async def counts_in(asked):
+async def headers_in(asked):
     response = asked if isinstance(asked, FetchResponse) else await asked
-    return [header.records_count for _, header in iter_headers(response.partitions[0].records)]
+    return [header for _, header in iter_headers(response.partitions[0].records)]
+
+
+async def counts_in(asked):
+    return [each.records_count for each in await headers_in(asked)]
+
+
+async def offsets_in(asked):
+    return [each.base_offset for each in await headers_in(asked)]
 
 
 def ask(world, partition, offset, max_bytes=1 << 20):
@@ -54,23 +66,54 @@ def ask(world, partition, offset, max_bytes=1 << 20):
 
 
 @pytest.mark.parametrize("is_cached", [True, False])
-async def test_a_consumer_gets_the_empty_batches_together_with_the_next_record(world, monkeypatch, is_cached):
+async def test_a_consumer_gets_the_next_record_without_the_empty_batches_before_it(world, monkeypatch, is_cached):
     partition = await compacted(world)
     if not is_cached:
         monkeypatch.setattr(world.disk, "read_cached_run", lambda stretch, **options: None)
-    assert await counts_in(ask(world, partition, 0)) == [0] * EMPTIED + [1]
-    assert await counts_in(ask(world, partition, EMPTIED - 1)) == [0, 1]
+    assert await counts_in(ask(world, partition, 0)) == [1]
+    assert await counts_in(ask(world, partition, EMPTIED - 1)) == [1]
     assert await counts_in(ask(world, partition, EMPTIED)) == [1]
 
 
 async def test_the_read_keeps_its_limits(world, monkeypatch):
     partition = await compacted(world)
-    assert await counts_in(ask(world, partition, 0, 3 * HEADER_BYTES + 1)) == [0] * 3
-    assert await counts_in(ask(world, partition, 0, (EMPTIED + 1) * HEADER_BYTES)) == [0] * EMPTIED
+    assert await offsets_in(ask(world, partition, 0, 3 * HEADER_BYTES + 1)) == [2]
+    assert await offsets_in(ask(world, partition, 0, (EMPTIED + 1) * HEADER_BYTES)) == [EMPTIED - 1]
     monkeypatch.setattr(empty_batches, "SEGMENTS_MAX", 4)
-    assert await counts_in(ask(world, partition, 0)) == [0] * 5
+    assert await offsets_in(ask(world, partition, 0)) == [4]
 
 
 async def test_a_follower_gets_one_segment_at_a_time(world):
     partition = await compacted(world, 1, 2)
     assert await counts_in(world.ask(partition, 0, follower=2)) == [0]
+
+
+async def as_left_by_release_0_5(world, *replicas):
+    """Empty batches of an expired producer (1), a known one (2) and none (3), and empty control batches (4, 6)."""
+    partition = await world.leading("compacted", *replicas, cleanup_policy="compact", segment_bytes="1048576")
+    record = partial(encode_records, [(b"key", b"value", 500, ())])
+    marker = encode_marker(Marker(True, 0), producer_id=8, producer_epoch=0, timestamp_ms=500)
+    of_producers = [record(producer_id=each, producer_epoch=0, base_sequence=0) for each in (7, 8)]
+    empty = [emptied(read_header(each)) for each in (*of_producers, record(), marker, marker)]
+    for offset, batch in enumerate([record(), *empty[:-1], record(), empty[-1]]):
+        stamp(batch, 0, offset, partition.leader_epoch)
+        partition.log.append_as_follower(bytes(batch), now_ms=1_000)
+    del partition.log.producers.packed[7]
+    partition.announce()
+    await world.until(lambda: partition.log.flushed_offset == 7)
+    return partition
+
+
+@pytest.mark.parametrize("is_cached", [True, False])
+async def test_a_consumer_gets_only_the_empty_batches_of_known_producers_and_a_last_one(world, monkeypatch, is_cached):
+    partition = await as_left_by_release_0_5(world)
+    if not is_cached:
+        monkeypatch.setattr(world.disk, "read_cached_run", lambda stretch, **options: None)
+    headers = await headers_in(ask(world, partition, 0))
+    assert [(each.base_offset, each.producer_id) for each in headers] == [(0, -1), (2, 8), (5, -1), (6, -1)]
+    assert not any(each.is_control or each.is_transactional for each in headers)
+
+
+async def test_a_follower_gets_every_empty_batch(world):
+    partition = await as_left_by_release_0_5(world, 1, 2)
+    assert await offsets_in(world.ask(partition, 0, follower=2)) == list(range(7))
