@@ -114,9 +114,10 @@ jars-flink: MODULES := --projects flink/pom-2.2.xml
 conformance-programs jars-flink:
 	@$(MAVEN) --file tests/conformance/programs/pom.xml $(MODULES) dependency:copy-dependencies -Djars="$(CURDIR)/.conformance/programs"
 
-histories: $(VENV)/.installed-test jars-kafka-4.4 ## the same random requests to a node and to Apache Kafka; SEEDS=n, WITH_RIGHTS=n, FIRST=n; needs Java 17
+histories: $(VENV)/.installed-test jars-kafka-4.4 ## the same random requests to a node and to Apache Kafka; SEEDS=n, WITH_RIGHTS=n, COMPACTED=n, FIRST=n; needs Java 17
 	@$(BIN)/python -m tests.histories --first $(or $(FIRST),1) --count $(or $(SEEDS),200)
 	@$(BIN)/python -m tests.histories --first $(or $(FIRST),1) --count $(or $(WITH_RIGHTS),200) --rights
+	@$(BIN)/python -m tests.histories.compaction --first $(or $(FIRST),1) --count $(or $(COMPACTED),50)
 
 # Kazoo's package includes its tests. Those that need packages outside the set `kazoo` are skipped.
 conformance-kazoo: $(VENV)/.installed-kazoo ## kazoo's own tests against the ZooKeeper ports of three nodes

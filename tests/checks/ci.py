@@ -33,6 +33,7 @@ PARTS = with_pytest(
             commands=(
                 "python -m tests.histories --first 1 --count 100 --repeatable",
                 "python -m tests.histories --first 1 --count 30 --rights --repeatable",
+                "python -m tests.histories.compaction --first 1 --count 10",
             ),
             needs="jars-kafka-4.4",
         ),

@@ -80,7 +80,14 @@ PARTS = with_pytest(
         ],
         Part("previous-runbooks", commands=(f"{_PREVIOUS} runbooks",), needs="jars-kafka-4.4 jars-mirror-4.3"),
         Part("previous-console", commands=(f"{_PREVIOUS} console",)),
-        Part("histories", commands=(f"python -m tests.histories {_FRESH} --count 1000",), needs="jars-kafka-4.4"),
+        Part(
+            "histories",
+            commands=(
+                f"python -m tests.histories {_FRESH} --count 1000",
+                f"python -m tests.histories.compaction {_FRESH} --count 200",
+            ),
+            needs="jars-kafka-4.4",
+        ),
         Part("wrong-answers", commands=(f"python -m tests.histories.falsifying {_FRESH}",), needs="jars-kafka-4.4"),
         Part(
             "histories-with-rights",

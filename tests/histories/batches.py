@@ -110,6 +110,23 @@ def batch(
     return whole * 2 if odd == "two batches" else whole
 
 
+def keyed_batch(
+    rows: list[tuple[int, bytes, bytes | None]], *, writer: tuple[int, int, int], transactional: bool, compression: str
+) -> bytes:
+    """A well-formed batch. A row is the time, the key and the value of a record."""
+    times_ms = [time_ms for time_ms, _, _ in rows]
+    records = b"".join(
+        [
+            _sized(b"\0" + _varint(time_ms - times_ms[0]) + _varint(at) + _sized(key) + _sized(value) + _varint(0))
+            for at, (time_ms, key, value) in enumerate(rows)
+        ]
+    )
+    attributes = list(CODECS).index(compression) | _TRANSACTIONAL * transactional
+    checked = _CHECKED.pack(attributes, len(rows) - 1, times_ms[0], max(times_ms), *writer, len(rows))
+    checked += CODECS[compression][0](records)
+    return _FRONT.pack(0, len(checked) + 9, -1, 2, calc_crc32c(checked)) + checked
+
+
 def is_transactional(written: bytes) -> bool:
     return bool(_CHECKED.unpack_from(written, _FRONT.size)[0] & _TRANSACTIONAL)
 

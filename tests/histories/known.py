@@ -584,6 +584,19 @@ KNOWN: Final = (
         reads.append_time_attribute,
     ),
     Known(
+        "compaction: markers",
+        "A marker that alone records the epoch of a producer stays whole until the producer expires. Kafka removes its "
+        "record after `delete.retention.ms`, and keeps the empty batch.",
+        "aiokafka and kafka-python fail at a control batch without a record.",
+    ),
+    Known(
+        "compaction: empty batches",
+        "The first batch of a leader epoch stays as an empty batch. A consumer gets an empty batch only if its producer "
+        "has not expired, or if the response ends with it. The list of aborted transactions names a transaction until its "
+        "marker is removed, and Kafka's until its last batch is.",
+        "Replicas find the leader epochs in the batches, and kafka-go fails at two empty batches in a row.",
+    ),
+    Known(
         "very large compressed batches",
         "A batch that decompresses to more than 256 MiB fails with RECORD_LIST_TOO_LARGE. The limit is 64 MiB on topics that "
         "compact or compress again, and 8 times `max.message.bytes` if that is more.",

@@ -31,7 +31,7 @@ async def _lookup_errors(client: Client, topic: str, partitions: int) -> set[int
     return {each.error_code for each in found.topics[0].partitions}
 
 
-async def _until_served(client: Client, topic: str, partitions: int) -> None:
+async def until_served(client: Client, topic: str, partitions: int) -> None:
     """Kafka responds when the controller has decided. The broker opens the logs later."""
     await settled("new logs", lambda: _lookup_errors(client, topic, partitions), lambda codes: codes == {0})
     found = await settled(
@@ -88,7 +88,7 @@ class CreateTopics(PairStep):
         found, answer = self.parted(client, response.topics, "name")
         answer["error"] = error(found.error_code)
         if not found.error_code:
-            await _until_served(client, self.topic, self.partitions)
+            await until_served(client, self.topic, self.partitions)
             if client.broker.has_rights and self.version >= 5:
                 shown = {"partitions": found.num_partitions, "has_configs": bool(found.configs)}
                 answer |= shown | {"configs_error": error(found.topic_config_error_code)}
@@ -112,7 +112,7 @@ class CreatePartitions(PairStep):
         response = await self.ask(client, topics=rows, timeout_ms=TIMEOUT_MS, validate_only=False)
         found, answer = self.parted(client, response.results, "name")
         if not found.error_code:
-            await _until_served(client, self.topic, self.partitions)
+            await until_served(client, self.topic, self.partitions)
         return answer | {"error": error(found.error_code)}
 
 
@@ -209,7 +209,7 @@ class Metadata(Step):
         is_new = may_create and (await _described(client, self.topic)).error_code
         response, answer = await self._response(client, [row]), {}
         if is_new and response.topics[0].error_code != ErrorCode.TOPIC_AUTHORIZATION_FAILED:
-            await _until_served(client, self.topic, 1)
+            await until_served(client, self.topic, 1)
             return {"error": "created"}
         for found in response.topics:
             if self.with_operations:
