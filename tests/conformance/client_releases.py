@@ -195,7 +195,7 @@ def ci() -> None:
 
 def sample() -> None:
     """The programs of `clients/README.md` that take an action, with one to three releases of each client."""
-    _build_programs("./copier", "./franz", "./members", "./registry", "./sarama", "./workers")
+    _build_programs("./copier", "./franz", "./kafka-go", "./members", "./registry", "./sarama", "./workers")
 
 
 def java_releases() -> None:

@@ -107,6 +107,15 @@ async def consume(servers: str, topic: str, group: str, left: int, *, commits: b
     await consumer.stop()
 
 
+async def replay(servers: str, topic: str, left: int) -> None:
+    settings = {"isolation_level": "read_committed", "auto_offset_reset": "earliest"}
+    async with AIOKafkaConsumer(topic, bootstrap_servers=servers, **security(), **settings) as consumer:
+        while left:
+            one = await consumer.getone()
+            print("record", one.partition, one.offset, f"x{one.key.hex()}", f"x{(one.value or b'').hex()}", flush=True)
+            left -= one.key == b"end"
+
+
 def main(servers: str, action: str, topic: str, *rest: str) -> None:
     if action in ("create", "delete"):
         asyncio.run(administer(servers, action, topic, *rest))
@@ -114,6 +123,8 @@ def main(servers: str, action: str, topic: str, *rest: str) -> None:
         asyncio.run(produce(servers, topic, rest[0], int(rest[1]), int(rest[2])))
     elif action == "at":
         asyncio.run(at(servers, topic, int(rest[0])))
+    elif action == "replay":
+        asyncio.run(replay(servers, topic, int(rest[0])))
     else:
         left = int(rest[1]) if action == "consume" else sys.maxsize
         asyncio.run(consume(servers, topic, rest[0], left, commits=action == "member"))

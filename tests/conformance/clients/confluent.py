@@ -7,7 +7,7 @@ import os
 import sys
 import time
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 NAMES = {
@@ -27,6 +27,20 @@ def security():
     if "token" in told:
         found["oauth_cb"] = lambda _: (told["token"], time.time() + 3_000)
     return found
+
+
+def replay(common: dict, topic: str, left: int) -> None:
+    settings = {"group.id": "replay", "enable.auto.commit": False, "isolation.level": "read_committed"}
+    consumer = Consumer(common | settings)
+    consumer.assign([TopicPartition(topic, each, OFFSET_BEGINNING) for each in range(left)])
+    while left:
+        one = consumer.poll()
+        if one.error():
+            sys.exit(str(one.error()))
+        said = one.partition(), one.offset(), f"x{one.key().hex()}", f"x{(one.value() or b'').hex()}"
+        print("record", *said, flush=True)
+        left -= one.key() == b"end"
+    consumer.close()
 
 
 def main(servers: str, action: str, topic: str, *rest: str) -> None:
@@ -52,6 +66,8 @@ def main(servers: str, action: str, topic: str, *rest: str) -> None:
         partitions = consumer.list_topics(topic).topics[topic].partitions
         for each in consumer.offsets_for_times([TopicPartition(topic, at, int(rest[0])) for at in partitions]):
             print("at", each.partition, max(-1, each.offset), flush=True)
+    elif action == "replay":
+        replay(common, topic, int(rest[0]))
     else:
         settings = {**common, "group.id": rest[0], "auto.offset.reset": "earliest", "session.timeout.ms": 6000}
         consumer = Consumer({**settings, "enable.auto.commit": False})

@@ -38,6 +38,15 @@ def security():
     return found
 
 
+def replay(common: dict, topic: str, left: int) -> None:
+    consumer = KafkaConsumer(topic, **common, isolation_level="read_committed", auto_offset_reset="earliest")
+    while left:
+        one = next(consumer)
+        print("record", one.partition, one.offset, f"x{one.key.hex()}", f"x{(one.value or b'').hex()}", flush=True)
+        left -= one.key == b"end"
+    consumer.close()
+
+
 def main(servers: str, action: str, topic: str, *rest: str) -> None:
     common = {"bootstrap_servers": servers.split(","), **security()}
     if action == "create":
@@ -65,6 +74,8 @@ def main(servers: str, action: str, topic: str, *rest: str) -> None:
         found = consumer.offsets_for_times(dict.fromkeys(partitions, int(rest[0])))
         for each in partitions:
             print("at", each.partition, -1 if found[each] is None else found[each].offset, flush=True)
+    elif action == "replay":
+        replay(common, topic, int(rest[0]))
     else:
         settings = {"group_id": rest[0], "auto_offset_reset": "earliest", "session_timeout_ms": 6000}
         consumer = KafkaConsumer(topic, **common, **settings, enable_auto_commit=False)

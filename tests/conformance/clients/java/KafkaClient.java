@@ -5,6 +5,7 @@ import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.*;
 import org.apache.kafka.common.header.internals.RecordHeader;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 /** Java's client; the same source serves every version. */
 public class KafkaClient {
@@ -34,6 +35,9 @@ public class KafkaClient {
             case "produce":
                 produce(common, topic, given[3], Integer.parseInt(given[4]), Integer.parseInt(given[5]));
                 return;
+            case "replay":
+                replay(common, topic, Integer.parseInt(given[3]));
+                return;
             default:
                 consume(common, topic, given);
         }
@@ -58,6 +62,30 @@ public class KafkaClient {
                 Thread.sleep(1);
             }
         }
+    }
+
+    static void replay(Properties settings, String topic, int left) {
+        settings.put("isolation.level", "read_committed");
+        settings.put("auto.offset.reset", "earliest");
+        List<TopicPartition> partitions = new ArrayList<>();
+        for (int index = 0; index < left; index++) {
+            partitions.add(new TopicPartition(topic, index));
+        }
+        ByteArrayDeserializer bytes = new ByteArrayDeserializer();
+        try (Consumer<byte[], byte[]> consumer = new KafkaConsumer<>(settings, bytes, bytes)) {
+            consumer.assign(partitions);
+            while (left > 0) {
+                for (ConsumerRecord<byte[], byte[]> one : consumer.poll(Duration.ofMillis(200))) {
+                    System.out.println("record " + one.partition() + " " + one.offset() + " " + hex(one.key()) + " "
+                        + hex(one.value()));
+                    left -= new String(one.key()).equals("end") ? 1 : 0;
+                }
+            }
+        }
+    }
+
+    static String hex(byte[] bytes) {
+        return bytes == null ? "x" : "x" + HexFormat.of().formatHex(bytes);
     }
 
     static void consume(Properties settings, String topic, String[] given) {

@@ -94,6 +94,19 @@ func main() {
 			time.Sleep(time.Millisecond)
 		}
 		client.Flush(ctx)
+	case "replay":
+		client := newClient(servers, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		defer client.Close()
+		for left := number(rest[0]); left > 0; {
+			found := client.PollFetches(ctx)
+			for _, one := range must(found.Records(), found.Err()) {
+				fmt.Printf("record %d %d x%x x%x\n", one.Partition, one.Offset, one.Key, one.Value)
+				if string(one.Key) == "end" {
+					left--
+				}
+			}
+		}
 	default:
 		client := newClient(servers, kgo.ConsumerGroup(rest[0]), kgo.ConsumeTopics(topic), kgo.SessionTimeout(6*time.Second),
 			kgo.HeartbeatInterval(time.Second), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))

@@ -98,6 +98,21 @@ func secure(config *sarama.Config) {
 	config.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &exchange{hash: hash} }
 }
 
+func replay(partition sarama.PartitionConsumer) {
+	defer partition.Close()
+	for {
+		select {
+		case err := <-partition.Errors():
+			must(0, error(err))
+		case one := <-partition.Messages():
+			fmt.Printf("record %d %d x%x x%x\n", one.Partition, one.Offset, one.Key, one.Value)
+			if string(one.Key) == "end" {
+				return
+			}
+		}
+	}
+}
+
 func main() {
 	servers, action, topic, rest := strings.Split(os.Args[1], ","), os.Args[2], os.Args[3], os.Args[4:]
 	config := sarama.NewConfig()
@@ -132,6 +147,13 @@ func main() {
 			if partition, offset, err := producer.SendMessage(one); err == nil {
 				fmt.Println("sent", partition, offset, at)
 			}
+		}
+	case "replay":
+		config.Consumer.IsolationLevel, config.Consumer.Return.Errors = sarama.ReadCommitted, true
+		config.Consumer.MaxWaitTime = 50 * time.Millisecond
+		consumer := must(sarama.NewConsumer(servers, config))
+		for partition := range number(rest[0]) {
+			replay(must(consumer.ConsumePartition(topic, int32(partition), sarama.OffsetOldest)))
 		}
 	default:
 		config.Consumer.MaxWaitTime = 50 * time.Millisecond // it waits for one partition after the other
