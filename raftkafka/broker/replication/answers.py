@@ -131,8 +131,10 @@ class Answers:
                 appended += copied.bytes
                 if followed.throttle is not None:
                     followed.throttle.record(partition, copied.bytes)
-                if followed.reports_syncs or log.appender.wants_sync:
+                if followed.reports_syncs or log.appender.has_many_unsynced_segments:
                     self._writer_of(partition).request(partition)
+                if log.appender.config.limits_unsynced and partition.sync_if_due():
+                    followed.owes_sync = True
             if followed.session.refused:
                 # A full fetch is served in request order, so move served partitions to the end.
                 followed.partitions[partition.topic_partition] = followed.partitions.pop(partition.topic_partition)

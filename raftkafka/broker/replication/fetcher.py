@@ -202,6 +202,9 @@ class LeaderFetcher:
                 _log.debug("node %d: %s, sending a full fetch", self._leader_id, answer.error_code.name)
                 break
             appended += self._answers.take(rows, answer)
+        if followed.owes_sync:
+            followed.owes_sync = False
+            return False
         # A large response suggests a backlog: fetch again at once, in parallel with the sync.
         has_backlog = followed.has_more or appended >= self._settings.fetch_max_bytes // 2
         if followed.reports_syncs and (appended or followed.has_unsynced) and not has_backlog:

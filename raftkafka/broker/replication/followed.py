@@ -91,6 +91,8 @@ class Followed:
         self.has_more = False
         """Whether more partitions changed than fit in one request."""
         self.has_unsynced = False
+        self.owes_sync = False
+        """Whether `flush.messages` demands a sync before the next fetch, which acknowledges the records."""
 
     def add(self, partition: Partition) -> None:
         self.partitions[partition.topic_partition] = partition

@@ -106,7 +106,7 @@ def on_replica_fetch(
     moved = leader.on_fetch(
         node_id,
         fetch_offset=fetch_offset,
-        counted_offset=flushed_offset if partition.appender.counts_flushed else fetch_offset,
+        counted_offset=flushed_offset if partition.syncs_always else fetch_offset,
         broker_epoch=broker_epoch,
         now=partition.now(),
     )

@@ -77,6 +77,19 @@ async def test_the_removal_of_flush_messages_releases_the_high_watermark(os_worl
     assert (is_waiting(answer), is_waiting(os_world.send(partition))) == (False, False)
 
 
+async def test_a_leader_that_syncs_for_flush_messages_counts_what_its_followers_have_fetched(os_world):
+    os_world.start_brokers(1, 2)
+    os_world.run()
+    partition = await os_world.leading("orders", 1, 2, **{"flush.messages": "1"})
+    os_world.disk.gate.clear()
+    answer = os_world.send(partition)
+    os_world.ask(partition, 1, follower=2, flushed_offset=0, last_fetched_epoch=partition.leader_epoch)
+    await asyncio.sleep(0.1)
+    assert is_waiting(answer)
+    os_world.disk.gate.set()
+    assert (await answer).partitions[0].error_code is ErrorCode.NONE
+
+
 async def test_large_values_leave_the_default_policy_as_it_is(world):
     partition = await led(world, flush_messages="1000", flush_ms="3600000")
     for _ in range(2):

@@ -124,6 +124,38 @@ async def test_it_appends_syncs_and_reports_what_is_synced(world, leader, orders
     assert (leader.asked[-1].replica_id, leader.asked[-1].replica_epoch) == (1, world.epoch(1))
 
 
+async def following_without_syncs(world, configs):
+    leader = Leader(world)
+    world.start_brokers(1, 2)
+    world.run()
+    key = world.create("orders", 2, 1, **configs)
+    await world.until(lambda: leader.asked)
+    return leader, world.replicas.get(key)
+
+
+async def test_it_syncs_at_flush_messages_before_its_fetch_acknowledges(os_world):
+    leader, orders = await following_without_syncs(os_world, {"flush.messages": "2"})
+    leader.append(orders, epoch=0)
+    await os_world.until(lambda: leader.asked[-1].partitions[0].fetch_offset == 1)
+    assert orders.log.flushed_offset == 0
+    os_world.disk.gate.clear()
+    leader.append(orders, epoch=0, size=600_000)
+    await asyncio.sleep(2)
+    assert (orders.log.log_end_offset, leader.asked[-1].partitions[0].fetch_offset) == (2, 1)
+    os_world.disk.gate.set()
+    await os_world.until(lambda: leader.asked[-1].partitions[0].fetch_offset == 2)
+    assert orders.log.flushed_offset == 2
+
+
+async def test_it_syncs_after_flush_ms(os_world):
+    leader, orders = await following_without_syncs(os_world, {"flush.ms": "5000"})
+    leader.append(orders, epoch=0)
+    await asyncio.sleep(4)
+    assert (orders.log.log_end_offset, orders.log.flushed_offset) == (1, 0)
+    await asyncio.sleep(2)
+    assert orders.log.flushed_offset == 1
+
+
 async def test_what_is_not_synced_is_not_reported_as_such(world, leader, orders):
     world.disk.gate.clear()
     leader.append(orders, epoch=0)
