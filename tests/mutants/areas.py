@@ -11,7 +11,7 @@ AREAS = {
     "authorization": "broker/authorization security/acls.py metadata/rights.py broker/schemas/callers.py "
     "broker/zookeeper/guard.py broker/handlers/envelope.py",
     "replica": "replica metadata/election.py broker/replication/answers.py broker/replication/isr.py "
-    "broker/replication/truncations.py",
+    "broker/replication/truncations.py broker/replication/progress.py",
     "partition": "broker/partitions/partition.py broker/partitions/roles.py broker/partitions/fitness.py "
     "broker/partitions/head_rules.py broker/partitions/purgatory.py broker/produce/commits.py "
     "storage/append/truncation.py broker/logs/log_remover.py broker/logs/found_logs.py broker/logs/flusher.py",

@@ -114,7 +114,7 @@ def diverging(partition: Partition, wanted: FetchPartition) -> EpochEndOffset | 
 
 
 def misses_tombstones(partition: Partition, wanted: FetchPartition, request: Fetch) -> bool:
-    """Whether a tombstone or a marker may have expired that the follower needs for records that it has (I20)."""
+    """Whether a tombstone or a marker may have expired that the follower needs for records that it has (I3)."""
     expiry, leader = partition.log.expiry, partition.appender.leader
     if wanted.fetch_offset >= expiry.until or leader is None:
         return False

@@ -1,8 +1,8 @@
 """Applies a leader's fetch response to the logs of a follower: appends, truncates, or starts again at another offset.
 
 Layer 3. `replica.follower` decides where. Invariants: records that the leader has not deleted are truncated only by
-leader epochs, never to the high watermark (KIP-101), or all at once if the log has missed a tombstone or a marker (I20). Records are applied only if the leader epoch and the log end are
-still those of the request.
+leader epochs, never to the high watermark (KIP-101). The exception is a log that has missed a tombstone or a marker,
+which is copied again (I3). Records are applied only if the leader epoch and the log end are still those of the request.
 
 A log that ends where the leader's begins cannot always be compared with it. If it has diverged, no marker would end its
 open transactions, so it drops them, together with the records that the leader has deleted. It keeps its producers,

@@ -7,7 +7,7 @@ The second copies each group of segments up to the end of that range without sup
 Invariants (I14):
 - The last value of every key stays, and offsets never change.
 - A tombstone stays for `delete.retention.ms` after the first cleaning that saw it (KIP-534). It stays longer if an
-  earlier batch is unreadable, or while a follower is catching up with it (I20).
+  earlier batch is unreadable, or while a follower is catching up with it (I3).
 - Aborted records are removed. Once a transaction has no batch left, its marker expires like a tombstone (T11).
 - Batches that cannot be decoded are copied unchanged.
 - An empty batch stays if it is the last of its segment, the first of a leader epoch or the last of a producer that has

@@ -1,4 +1,4 @@
-"""Which followers count as complete, and for how long they hold back an expiry (I20)."""
+"""Which followers count as complete, and for how long they hold back an expiry (I3)."""
 
 from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.replica.catching_up import CatchingUp

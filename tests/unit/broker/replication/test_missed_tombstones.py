@@ -1,4 +1,4 @@
-"""A follower that may have missed a tombstone or a marker copies the log again, and no other follower does (I20)."""
+"""A follower that may have missed a tombstone or a marker copies the log again, and no other follower does (I3)."""
 
 import asyncio
 import logging

@@ -1,4 +1,4 @@
-"""A log knows up to where tombstones and markers have expired, and keeps those that a follower is about to copy (I20)."""
+"""A log knows up to where tombstones and markers have expired, and keeps those that a follower is about to copy (I3)."""
 
 import pytest
 
