@@ -18,7 +18,7 @@ from raftkafka.metadata.election import Rules, out_of_reach, replica_lost
 from raftkafka.metadata.image import Broker, Image, PartitionState
 from raftkafka.model.api import broker_lifecycle as api
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_BROKER_EPOCH, NodeId, TopicIdPartition
+from raftkafka.model.ids import NO_BROKER_EPOCH, NodeId, PartitionEpoch, TopicIdPartition
 from raftkafka.model.slices import sliced
 
 Reported = Mapping[NodeId, AbstractSet[TopicIdPartition]]
@@ -32,7 +32,7 @@ def decide_alter_partition(image: Image, request: api.AlterPartition) -> Decisio
     STALE_BROKER_EPOCH (whole request): the asking broker has registered again or is fenced. Per partition:
     UNKNOWN_TOPIC_ID, FENCED_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER, INVALID_UPDATE_VERSION, INVALID_REQUEST,
     INELIGIBLE_REPLICA, NEW_LEADER_ELECTED (done, and it completed a reassignment that moved the leadership); every
-    answer carries the current state.
+    answer carries the current state. An ISR of one other replica hands the partition over to that replica.
     """
     asking = image.brokers.get(request.broker_id)
     if asking is None or asking.epoch != request.broker_epoch:
@@ -40,11 +40,10 @@ def decide_alter_partition(image: Image, request: api.AlterPartition) -> Decisio
     refusals = [_why_not(image, request, item) for item in sliced(request.partitions)]
     commands = tuple(
         [
-            ChangePartition(
-                topic_id=item.topic_id, partition=item.partition, partition_epoch=item.partition_epoch, isr=item.new_isr
-            )
+            change
             for item, refusal in sliced(zip(request.partitions, refusals, strict=True))
             if refusal is ErrorCode.NONE
+            for change in _changes(image, request.broker_id, item)
         ]
     )
 
@@ -102,6 +101,20 @@ def losses(
             yield lost
 
 
+def _changes(image: Image, leader: NodeId, item: api.AlterPartitionItem) -> Iterator[ChangePartition]:
+    change = partial(ChangePartition, topic_id=item.topic_id, partition=item.partition)
+    epoch, first = item.partition_epoch, item.new_isr[0]
+    if len(item.new_isr) > 1 or first.node_id == leader:
+        yield change(partition_epoch=epoch, isr=item.new_isr)
+        return
+    # Only a member of the ISR can be elected. So the second command is safe even if another change overtakes the first.
+    partition = image.partition(TopicIdPartition(item.topic_id, item.partition))
+    if partition is not None and first.node_id not in partition.isr:
+        yield change(partition_epoch=epoch, isr=(api.IsrMember(node_id=leader, broker_epoch=NO_BROKER_EPOCH), first))
+        epoch = PartitionEpoch(epoch + 1)
+    yield change(partition_epoch=epoch, isr=item.new_isr, leader=first.node_id)
+
+
 def _why_not(image: Image, request: api.AlterPartition, item: api.AlterPartitionItem) -> ErrorCode:
     partition = image.partition(TopicIdPartition(item.topic_id, item.partition))
     if partition is None:
@@ -113,7 +126,9 @@ def _why_not(image: Image, request: api.AlterPartition, item: api.AlterPartition
     if item.partition_epoch != partition.partition_epoch:
         return ErrorCode.INVALID_UPDATE_VERSION
     nodes = {member.node_id for member in item.new_isr}
-    if len(nodes) != len(item.new_isr) or not nodes <= set(partition.replicas) or request.broker_id not in nodes:
+    if len(nodes) != len(item.new_isr) or not nodes <= set(partition.replicas):
+        return ErrorCode.INVALID_REQUEST
+    if request.broker_id not in nodes and len(nodes) != 1:
         return ErrorCode.INVALID_REQUEST
     for member in item.new_isr:
         if not _eligible(image.brokers.get(member.node_id), member.broker_epoch, partition):
