@@ -25,6 +25,7 @@ SEEDS = {
     "tiers": "--seeds 200",
     "backup": "--seeds 200",
     "careless": "--seeds 200",
+    "weeks": "--seeds 200",
     "everything": "--seeds 50",
 }
 _FRESH = "--first $RAFTKAFKA_SEED"

@@ -17,6 +17,7 @@ from tests.simulation.standby import mutations as standby
 from tests.simulation.tiers import mutations as tiers
 from tests.simulation.transactions import mutations as transactions
 from tests.simulation.upkeep import mutations as upkeep
+from tests.simulation.weeks import mutations as weeks
 
 DEFAULT = "cluster"
 HUNTS = {
@@ -34,6 +35,7 @@ HUNTS = {
     "tiers": tiers.HUNTS,
     "backup": backup.HUNTS,
     "careless": careless.HUNTS,
+    "weeks": weeks.HUNTS,
     "everything": everything.HUNTS,
 }
 SCENARIOS = {name: each.scenario for name, each in HUNTS.items()}

@@ -16,7 +16,6 @@ from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_records
 from tests.simulation.run import StuckError
 from tests.simulation.weeks import checks
-from tests.simulation.weeks.calendar import WEEK_MS
 from tests.simulation.weeks.checks import Batch, Findings
 from tests.simulation.weeks.clients import KEY_TYPE_TRANSACTION, checked
 from tests.simulation.weeks.model import ACCOUNTS, RETENTION_MS
@@ -77,21 +76,23 @@ class Audit:
         for topic in sorted(site.world.newest_image.topic_ids):
             start, first = await self._start(topic), None
             for node in site.present:
-                where, now_ms = f"{topic} on {node.host}", site.calendar.now_ms()
-                committed = await self.read(node, topic, start, READ_COMMITTED)
-                stored = await self.read(node, topic, start, 0)
-                self.report(where, checks.whole_markers(stored))
+                where, now_ms, end = f"{topic} on {node.host}", site.calendar.now_ms(), site.end(topic)
+                committed, stored = await self.read(node, topic, start), _on_disk(node, topic)
+                self.report(f"{where}, as served", checks.whole_markers(committed))
+                self.report(f"{where}, as stored", checks.whole_markers(stored))
                 if topic in RETENTION_MS:
                     self.report(where, checks.retained_log(committed, start, model, topic, now_ms))
                     if clean_before_ms:
-                        self.report(where, checks.trimmed_log(stored, now_ms - RETENTION_MS[topic] - 2 * WEEK_MS))
+                        self.report(where, checks.trimmed_log(committed or stored, now_ms - RETENTION_MS[topic]))
+                    if committed and (not stored or committed[0].header.base_offset < stored[0].header.base_offset):
+                        site.actions["reads from the store"] += 1
                     continue
                 self.report(where, checks.cleaned_log(stored, committed, clean_before_ms))
                 if topic == ACCOUNTS:
                     self.report(where, checks.compacted_log(committed, model))
                 elif first is None:
-                    first = node, stored[-1].header.next_offset, checks.last_values(committed)
-                elif first[1] == stored[-1].header.next_offset:
+                    first = node, end, checks.last_values(committed)
+                elif first[1] == site.end(topic):  # A coordinator may have written by itself meanwhile.
                     found = checks.same_values(checks.last_values(committed), first[2])
                     self.report(f"{where}, unlike {first[0].host}", found)
                     site.actions["internal replicas compared"] += 1
@@ -108,33 +109,29 @@ class Audit:
 
         return await site.insist(f"looking up the start of {topic}", ask)
 
-    async def read(self, node: SimNode, topic: str, offset: int, isolation_level: int) -> list[Batch]:
-        """Read a replica up to the leader's end. With Kafka's protocol, the reader itself drops aborted records."""
+    async def read(self, node: SimNode, topic: str, offset: int) -> list[Batch]:
+        """Read what is committed in a replica. With Kafka's protocol, the reader itself drops aborted records."""
         site, batches = self._site, list[Batch]()
-        links = site.random.choice([site.links, site.kafka_links]) if isolation_level else site.links
+        links = site.random.choice([site.links, site.kafka_links])
         deadline = site.world.loop.now + SETTLE_S
 
         async def fetch() -> Any:
             place = FetchPartition(topic_id=site.topic(topic).topic_id, partition=0, fetch_offset=offset)
             request = Fetch(
-                partitions=(place,), isolation_level=isolation_level, rack_id=node.settings.rack, max_wait_ms=100
+                partitions=(place,), isolation_level=READ_COMMITTED, rack_id=node.settings.rack, max_wait_ms=100
             )
             return checked((await links.ask(node.node_id, request)).partitions[0])
 
-        while offset < self._end(topic):
+        while offset < site.end(topic):
             row = await site.insist(f"reading {topic} at {offset} on {node.host}", fetch)
-            for position, header in iter_headers(row.records):
-                batches.append(Batch(header, decode_records(row.records, position) if header.records_count else ()))
-                offset = header.next_offset
+            batches += _batches_in(row.records)
+            offset = batches[-1].header.next_offset if batches else offset
             if site.world.loop.now >= deadline:
                 ends = f"its last stable offset is {row.last_stable_offset} and its high watermark {row.high_watermark}"
                 site.fail(checks.HANGING, f"{topic} on {node.host}: a reader stops at {offset}; {ends}")
                 break
         site.actions["batches read"] += len(batches)
         return batches
-
-    def _end(self, topic: str) -> int:
-        return self._site.world.committed.get((self._site.topic(topic).topic_id, 0), 0)
 
     def sizes(self) -> Counter[str]:
         """The bytes in the folder of each replica on the present nodes."""
@@ -144,3 +141,20 @@ class Audit:
                 if path.startswith("/data/") and path.count("/") > 2:
                     sizes[f"{path.split('/')[2]} on {node.host}"] += len(inode.content)
         return sizes
+
+
+def _batches_in(content: bytes) -> list[Batch]:
+    return [
+        Batch(header, decode_records(content, position) if header.records_count else ())
+        for position, header in iter_headers(content)
+    ]
+
+
+def _on_disk(node: SimNode, topic: str) -> list[Batch]:
+    """A fetch omits some empty batches, so only the segments show what a cleaning has left."""
+    batches = list[Batch]()
+    for path, inode in node.disk.files():
+        if path.startswith(f"/data/{topic}-0/") and path.endswith(".log"):
+            end = batches[-1].header.next_offset if batches else 0  # Segments overlap during a swap.
+            batches += [each for each in _batches_in(bytes(inode.content)) if each.header.base_offset >= end]
+    return batches

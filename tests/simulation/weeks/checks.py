@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from raftkafka.record.header import BatchHeader
+from raftkafka.record.header import HEADER_BYTES, BatchHeader
 from raftkafka.record.iterate import Record
+from tests.simulation.weeks.calendar import WEEK_MS
 from tests.simulation.weeks.model import EXPIRY_MS, Kept, Model
 
 VALUES: Final = "last values"
@@ -19,6 +20,9 @@ EMPTY_MARKERS: Final = "empty markers"
 LEFTOVERS: Final = "leftovers"
 GROWTH: Final = "growth"
 BACKUP: Final = "backup"
+
+SLACK_BYTES: Final = 2 * HEADER_BYTES
+"""A new leader epoch costs an empty batch. One such batch a week is more than this."""
 
 Findings = Iterator[tuple[str, str]]
 
@@ -80,6 +84,11 @@ def answers(
             yield OLD_OFFSETS if value in outdated else COORDINATORS, f"{key} has {value} instead of {expected}"
 
 
+def delivered_once(delivered: set[int], accepted: set[int]) -> Findings:
+    if again := delivered & accepted:
+        yield SHARES, f"the accepted offsets {sorted(again)} are delivered again"
+
+
 def expired(kept: Mapping[Any, Kept], before_ms: int) -> Findings:
     """`kept` has what the coordinators still report."""
     for key, each in kept.items():
@@ -113,14 +122,22 @@ def cleaned_log(batches: Sequence[Batch], committed: Sequence[Batch], before_ms:
             yield LEFTOVERS, f"a {kind} of producer {header.producer_id} stays at offset {header.base_offset}"
 
 
-def trimmed_log(batches: Sequence[Batch], before_ms: int) -> Findings:
-    if batches and batches[0].header.max_timestamp < before_ms:
+def trimmed_log(batches: Sequence[Batch], retained_ms: int) -> Findings:
+    """A segment spans a week. It may take another to leave all tiers and replicas."""
+    if batches and batches[0].header.max_timestamp < retained_ms - 2 * WEEK_MS:
         yield LEFTOVERS, f"retention leaves the batch at offset {batches[0].header.base_offset}"
 
 
 def level(sizes: Sequence[Mapping[str, int]]) -> Findings:
-    """`sizes` were measured once a week under the same load. None may grow in each of the last three weeks."""
+    """`sizes` are bytes, measured once a week under the same load. They rise between cleanings, so their lows are compared."""
     for name in sizes[-1]:
-        series = [each.get(name, 0) for each in sizes[-4:]]
-        if series == sorted(set(series)):
-            yield GROWTH, f"{name} grows from week to week: {[each.get(name, 0) for each in sizes]}"
+        series = [each.get(name, 0) for each in sizes]
+        if min(series[-3:]) > min(series[-6:-3]) + SLACK_BYTES:
+            yield GROWTH, f"{name} keeps growing: {series}"
+
+
+def renewed_store(before: Iterable[str], after: Iterable[str]) -> Findings:
+    """Within the steady weeks, retention, merges and garbage collection replace every object that has records."""
+    for name in sorted({*before} & {*after}):
+        if not name.endswith("/owner"):
+            yield LEFTOVERS, f"the object {name} stays"

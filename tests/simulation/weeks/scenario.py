@@ -8,7 +8,6 @@ from typing import Final
 from unittest.mock import patch
 
 from raftkafka.client.admin import backup_admin
-from raftkafka.model.api.fetch import READ_COMMITTED
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.settings.values import (
     ControllerSettings,
@@ -27,12 +26,12 @@ from tests.simulation.weeks.calendar import DAY_MS, HOUR_MS, WEEK_MS
 from tests.simulation.weeks.load import GROUPS, Load
 from tests.simulation.weeks.model import ACCOUNTS, ARCHIVE, EVENTS, RETENTION_MS, SCRATCH
 from tests.simulation.weeks.site import ABSENCES, Site
-from tests.simulation.world import World
+from tests.simulation.world import SimNode, World
 
 LONG_WEEK_MS: Final = WEEK_MS + 2 * HOUR_MS
 """The next write after so long begins a new segment."""
 GAPS_MS: Final = (HOUR_MS, 5 * HOUR_MS, 25 * HOUR_MS, 3 * DAY_MS, *[LONG_WEEK_MS] * 5, 20 * DAY_MS)
-STEPS: Final = 12
+STEPS: Final = 10
 STEADY_WEEKS: Final = 9
 RESTORED: Final = "restored"
 
@@ -42,7 +41,9 @@ def make_world(seed: int, random: Random) -> World:
     world = World(
         seed=seed,
         log=LogSettings(min_insync_replicas=2, cleaner_dedupe_buffer_bytes=1 << 20),
-        replica=ReplicaSettings(lag_time_max_ms=3_000, fetch_wait_max_ms=1_000),
+        replica=ReplicaSettings(
+            lag_time_max_ms=3_000, fetch_wait_max_ms=1_000, fetch_max_bytes=random.choice([500, 1 << 20])
+        ),
         controller=ControllerSettings(
             broker_session_timeout_ms=2_000,
             broker_heartbeat_interval_ms=700,
@@ -70,7 +71,9 @@ class Weeks(Feature):
         self._load, self._audit = Load(site), Audit(site, GROUPS)
         self._absences = [each for each in run.faults or ABSENCES if each not in run.without]
         self._gaps_ms = random.choices(GAPS_MS, k=STEPS)
-        self.duration_ms = sum(self._gaps_ms) + STEADY_WEEKS * LONG_WEEK_MS
+        self._spare_weeks = 2
+        """Those that disturbed copies have not used pass before the steady weeks."""
+        self.duration_ms = sum(self._gaps_ms) + (self._spare_weeks + STEADY_WEEKS) * LONG_WEEK_MS
         self._bucket = Bucket(self.world, self.new_random()) if has_store else None
         self._has_backup = has_store and random.random() < 0.7
         if self._bucket is not None:
@@ -158,24 +161,48 @@ class Weeks(Feature):
     async def _welcome(self) -> None:
         """The checks come before the node's next cleaning or expiry, which could hide what it has missed."""
         node = await self.site.bring_back()
+        if self.random.random() < 0.4:
+            await self._disturb_copy(node)
+        await self.site.until_whole()
         if self.random.random() < 0.8:
             await self.site.make_leader(node)
         await self._audit.coordinators()
         await self._audit.replicas()
 
+    async def _disturb_copy(self, node: SimNode) -> None:
+        """While a node catches up, it leaves again or its leader changes. A week may pass too."""
+        site, random = self.site, self.random
+        await site.until_copying(node, ACCOUNTS)
+        await asyncio.sleep(random.uniform(0, 0.01))
+        site.did("copies disturbed")
+        if random.random() < 0.3:
+            await site.make_leader(random.choice([each for each in site.present if each is not node]))
+            return
+        site.leave(node, random.choice(self._absences))
+        await self._load.vary()
+        if random.random() < 0.5:
+            await site.make_leader(random.choice(site.present))
+        if self._spare_weeks:
+            self._spare_weeks -= 1
+            await self._let_pass(LONG_WEEK_MS)
+        await site.bring_back()
+
     async def _steady_weeks(self) -> None:
         site, audit = self.site, self._audit
+        if spare_ms := self._spare_weeks * LONG_WEEK_MS:
+            self._spare_weeks = 0
+            await self._let_pass(spare_ms)
         if self._absences and self.random.random() < 0.5:
             await self._depart()
             site.did("steady weeks without a node")
-        began_ms, sizes = site.calendar.now_ms(), []
+        objects = self._bucket.objects if self._bucket else {}
+        began_ms, old_objects, sizes = site.calendar.now_ms(), set(objects), []
         for week in range(1, STEADY_WEEKS + 1):
             await self._load.repeat_week(week)
             await self._let_pass(LONG_WEEK_MS)
             sizes.append(audit.sizes())
-            if self._bucket is not None:
-                sizes[-1]["the number of objects"] = len(self._bucket.objects)
         audit.report("under a steady load", checks.level(sizes))
+        audit.report("the store", checks.renewed_store(old_objects, objects))
         audit.report("the coordinator", checks.expired(site.model.offsets | site.model.transactions, began_ms))
         await audit.replicas(clean_before_ms=began_ms)
         await self._load.vary()
@@ -194,7 +221,7 @@ class Weeks(Feature):
             site.fail(checks.BACKUP, f"the restore fails: {error!r}")
             return
         for node in site.present:
-            batches = await self._audit.read(node, RESTORED, 0, READ_COMMITTED)
+            batches = await self._audit.read(node, RESTORED, 0)
             for _, text in (*checks.compacted_log(batches, site.model), *checks.whole_markers(batches)):
                 site.fail(checks.BACKUP, f"the restored topic on {node.host}: {text}")
         site.did("restores")

@@ -75,6 +75,10 @@ class Site:
         """The topic in the newest metadata of any node."""
         return self.world.newest_image.topic_by_name(name)
 
+    def end(self, name: str) -> int:
+        """The highest high watermark that any leader of the topic has had."""
+        return self.world.committed.get((self.topic(name).topic_id, 0), 0)
+
     def leader(self, name: str) -> int:
         """Raises ApiError unless the leader is present."""
         return self._reachable(self.links.leader(0, name))
@@ -130,7 +134,7 @@ class Site:
         return [way for other in others for way in ((node.host, other), (other, node.host))]
 
     async def bring_back(self) -> SimNode:
-        """Return the absent node once it is in sync. Raises StuckError."""
+        """Let the absent node run again, and return it. Raises StuckError."""
         node, world = self.away, self.world
         assert node is not None
         self.did("returns", f"of {node.host}")
@@ -142,15 +146,24 @@ class Site:
             await until_none(world, lambda: node.is_up, f"{node.host} does not stop", timeout_s=PATIENCE_S)
             world.boot(node.node_id)
         self.away = None
-        await until_none(world, self._not_whole, "the cluster is not whole", timeout_s=health.HEAL_S)
         return node
+
+    async def until_copying(self, node: SimNode, topic: str) -> None:
+        """Wait until the end of the node's replica moves, or is that of the leader."""
+        ends, deadline = set[int](), self.world.loop.now + PATIENCE_S
+        while len(ends) < 2 and self.end(topic) not in ends and self.world.loop.now < deadline:
+            ends |= {each.log.log_end_offset for each in node.partitions() if each.topic == topic}
+            await asyncio.sleep(0.003)
+
+    async def until_whole(self) -> None:
+        await until_none(self.world, self._not_whole, "the cluster is not whole", timeout_s=health.HEAL_S)
 
     def _not_whole(self) -> list[str]:
         unready = [f"{each.host} is not ready" for each in self.present if not each.is_ready]
-        behind = [each.host for each in self.present if not unready and self.lacks_metadata(each)]
+        behind = [each.host for each in self.present if not unready and self._lacks_metadata(each)]
         return unready or behind or health.incomplete(self.world) or health.unsettled(self.world)
 
-    def lacks_metadata(self, node: SimNode) -> bool:
+    def _lacks_metadata(self, node: SimNode) -> bool:
         assert node.node is not None
         return dict(node.node.image.partitions()) != dict(self.world.newest_image.partitions())
 

@@ -18,7 +18,7 @@ from raftkafka.model.api.share_fetch import (
 from raftkafka.model.api.share_groups import ShareGroupHeartbeat
 from raftkafka.model.errors import ApiError, ErrorCode
 from tests.simulation.run import StuckError
-from tests.simulation.weeks.checks import SHARES
+from tests.simulation.weeks.checks import SHARES, delivered_once
 from tests.simulation.weeks.clients import checked
 from tests.simulation.weeks.site import Site
 
@@ -40,8 +40,8 @@ async def work_off(site: Site, topic: str) -> None:
         request = ShareFetch(**member, session_epoch=OPEN_EPOCH, partitions=(row,), max_wait_ms=200, max_records=500)
         ranges = [it for each in checked(await site.links.ask(leader, request)).partitions for it in each.acquired]
         offsets = {it for each in ranges for it in range(each.first_offset, each.last_offset + 1)}
-        if again := offsets & accepted:
-            site.fail(SHARES, f"the accepted offsets {sorted(again)} of {topic} are delivered again")
+        for rule, text in delivered_once(offsets, accepted):
+            site.fail(rule, f"{topic}: {text}")
         due.difference_update(offsets)
         row = SharePartitionRow(topic_id=topic_id, partition=0, acknowledgements=tuple(map(_acceptance, ranges)))
         closing = ShareAcknowledge(**member, session_epoch=CLOSE_EPOCH, partitions=(row,))
