@@ -7,10 +7,11 @@ the metadata here is at least as new as that of every earlier coordinator of the
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
 from raftkafka.model.ids import NO_TOPIC_ID, TopicId
+from raftkafka.model.slices import sliced_sparsely
 
 DELETED_TOPIC_ID: Final = TopicId(b"\xff" * 16)
 """In memory, the id of an offset that the tombstone of its topic has cancelled."""
@@ -26,6 +27,7 @@ class LiveTopics:
     def __init__(self, current: Callable[[], Mapping[str, TopicId]], at_takeover: Mapping[str, TopicId]) -> None:
         self._current = current
         self._at_takeover = at_takeover
+        self._kept: dict[str, TopicId] = {}
 
     def ids(self, topic: str) -> tuple[TopicId, ...]:
         """The ids that the live offsets of this name may have. The first is the topic's own."""
@@ -33,6 +35,17 @@ class LiveTopics:
         if topic_id is None:
             return ()
         return (topic_id, NO_TOPIC_ID) if self._at_takeover.get(topic) == topic_id else (topic_id,)
+
+    def keep_only(self, names: Iterable[str]) -> None:
+        """Release the ids of the takeover, except those of these topics, which have offsets without an id. May pause."""
+        for name in sliced_sparsely(names):
+            if NO_TOPIC_ID in (ids := self.ids(name)):
+                self._kept[name] = ids[0]
+        self._at_takeover = self._kept
+
+    def forget(self, deleted: set[str]) -> None:
+        for name in self._kept.keys() & deleted:
+            del self._kept[name]
 
 
 class _WithoutMetadata(LiveTopics):

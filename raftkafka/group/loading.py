@@ -59,6 +59,11 @@ class LoadedGroups:
         self._stored: dict[GroupId, StoredGroup] = {}
         self._table = GroupTable(limits, live)
 
+    @property
+    def topics_without_ids(self) -> list[str]:
+        """The topics that may have live offsets without an id."""
+        return list(self._readers)
+
     def feed(self, key: bytes | None, value: bytes | None, producer_id: int = -1) -> None:
         """`producer_id` identifies the record's transaction; -1 if it has none."""
         try:

@@ -197,8 +197,8 @@ class GroupCoordinator(Shards[GroupShard]):
         for key, shard in list(self._shards.items()):
             if key in changes.partitions and self._is_deposed(shard, before.partition(key), image.partition(key)):
                 self._drop(key, shard)
-            elif gone and shard.is_loaded:
-                shard.offsets.topics_deleted(gone)
+            elif gone:
+                shard.topics_deleted(gone)
 
     def _is_deposed(self, shard: GroupShard, before: PartitionState | None, now: PartitionState | None) -> bool:
         """A shard that has the new epoch already has got it from the reconciler."""

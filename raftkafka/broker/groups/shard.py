@@ -130,6 +130,7 @@ class GroupShard:
         loaded = await self.log.load_or_retry(new_state)
         if loaded is None:
             return
+        await in_slices(self._live.keep_only, loaded.topics_without_ids)
         table = await in_slices(loaded.groups, parts.now())
         self.log.outcomes.add(self._begin_serving, table, loaded.leftovers)
         if loaded.unreadable:
@@ -163,6 +164,12 @@ class GroupShard:
         for group in sliced(table):
             with background.contained(TaskKind.GROUP_TIMER, of=group.group_id):
                 parts.changed(group)
+
+    def topics_deleted(self, names: set[str]) -> None:
+        """A shard that is still loading finds their offsets afterwards."""
+        self._live.forget(names)
+        if self.is_loaded:
+            self.offsets.topics_deleted(names)
 
     def transaction_ended(self, producer_id: int, *, commits: bool) -> None:
         """Called when a transaction's marker is committed in the log."""

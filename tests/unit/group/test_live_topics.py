@@ -59,6 +59,21 @@ def test_every_reader_sees_only_live_offsets(stored, at_takeover, now, is_live):
     assert (group.offsets.corrections([T0, T1]) == [(T0, None)]) is not is_live
 
 
+def test_releasing_the_ids_of_the_takeover_changes_no_verdict_on_the_topics_that_need_them():
+    current = {"same": OLD, "recreated": NEW, "other": OLD, "later": OLD}
+    live = LiveTopics(lambda: current, dict.fromkeys([*current, "deleted"], OLD))
+    live.keep_only(["same", "recreated", "deleted", "later"])
+    current["later"] = NEW
+    live.forget({"later", "unknown"})
+    assert [live.ids(each) for each in ("same", "recreated", "deleted", "later")] == [
+        (OLD, NO_TOPIC_ID),
+        (NEW,),
+        (),
+        (NEW,),
+    ]
+    assert live._at_takeover == {"same": OLD}
+
+
 def test_the_partitions_of_one_name_are_judged_one_by_one():
     group = group_with()
     group.offsets.apply(record(OLD, 0), record(NEW, 1))
