@@ -7,7 +7,7 @@ the metadata here is at least as new as that of every earlier coordinator of the
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from raftkafka.model.ids import NO_TOPIC_ID, TopicId
@@ -36,7 +36,7 @@ class LiveTopics:
             return ()
         return (topic_id, NO_TOPIC_ID) if self._at_takeover.get(topic) == topic_id else (topic_id,)
 
-    def keep_only(self, names: Iterable[str]) -> None:
+    def keep_only(self, names: Sequence[str]) -> None:
         """Release the ids of the takeover, except those of these topics, which have offsets without an id. May pause."""
         for name in sliced_sparsely(names):
             if NO_TOPIC_ID in (ids := self.ids(name)):
