@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
-from functools import cache, partial
 from typing import Final
 
 from raftkafka.broker.controller.replica_inquiry import ask_replicas
@@ -43,7 +42,14 @@ def routes(services: Services) -> Routes:
 
 def _own(services: Services, named: list[TopicIdPartition]) -> list[api.ReplicaState]:
     keys = named or [*services.replicas.lost(), *services.unopened][: api.REPLICAS_MAX]
-    kept = cache(partial(_kept_logs, services))
+    listed: list[_KeptLogs] = []
+
+    def kept(disk: Disk) -> _KeptLogs:
+        """The directories are listed at most once for each request."""
+        if not listed:
+            listed.append(_kept_logs(services, disk))
+        return listed[0]
+
     rows = [_state_of(services, key, kept) for key in sliced(keys)]
     return [each for each in rows if each is not None and (named or each.fault)]
 
