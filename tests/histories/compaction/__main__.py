@@ -31,12 +31,14 @@ async def _run(address: str | None, kafkas: str, seeds: range) -> bool:
         connected(kafkas, is_kafka=True) as kafka,
     ):
         comparison, started = Comparison(ours, kafka), time.monotonic()
-        await comparison.search(seeds)
+        try:
+            await comparison.search(seeds)
+        finally:  # a broker that hangs must not hide the earlier differences
+            for seed in sorted(comparison.differences):
+                print(f"{comparison.differences[seed]}\n")
     print(f"{len(seeds)} histories, {time.monotonic() - started:.0f} s. Batches that were compared:")
     print(*[f"{count:6}  {kind}" for kind, count in sorted(comparison.compared.items())], sep="\n")
     print(f"histories with a difference: {len(comparison.differences)}")
-    for seed in sorted(comparison.differences):
-        print(f"\n{comparison.differences[seed]}")
     return not comparison.differences
 
 

@@ -15,6 +15,7 @@ import time
 from collections.abc import Iterable
 from typing import Any, Final
 
+from raftkafka.model.errors import ErrorCode
 from tests.histories.batches import keyed_batch
 from tests.histories.client import Client, error
 from tests.histories.compaction.history import TOPIC, History, Write
@@ -58,13 +59,13 @@ class Log:
         assert all(code == "NONE" for field, code in answer.items() if field.endswith("error")), (step, answer)
 
     async def write(self, write: Write, time_ms: int) -> int:
-        """Return the offset of the batch. Its records have falling timestamps."""
-        client, writer = self.client, (-1, -1, -1)
-        if write.producer != PLAIN:
-            place = (*client.identity(write.producer), TOPIC)
-            sequences = client.producers[write.producer].sequences
-            writer = (*place[:2], sequences.get(place, 0))
-            sequences[place] = writer[2] + len(write.records)
+        """Return the offset of the batch, whose records have falling timestamps, or -1 if its sequence is refused.
+
+        That happens to an expired producer of which the partition has seen only a marker since.
+        """
+        client, sequences = self.client, self.client.producers[write.producer].sequences
+        place = (*client.identity(write.producer), TOPIC)
+        writer = (-1, -1, -1) if write.producer == PLAIN else (*place[:2], sequences.get(place, 0))
         rows = [(time_ms - at, key.encode(), value and value.encode()) for at, (key, value) in enumerate(write.records)]
         batch = keyed_batch(rows, writer=writer, transactional=write.is_transactional, compression=write.compression)
         response = await client.ask(
@@ -76,7 +77,10 @@ class Log:
             topic_data=[{"name": self.name, "partition_data": [{"index": 0, "records": batch}]}],
         )
         [found] = response.responses[0].partition_responses
-        assert not found.error_code, (write, error(found.error_code))
+        if found.error_code == ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
+            return -1
+        assert not found.error_code, (client.broker.address, write, error(found.error_code))
+        sequences[place] = writer[2] + len(write.records)
         return found.base_offset
 
     async def producers(self) -> list[str]:
@@ -170,7 +174,7 @@ class EqualLogs:
     async def _write(self, write: Write) -> int:
         self._time_ms = max(self._time_ms, _now_ms())
         offsets = await asyncio.gather(*[each.write(write, self._time_ms) for each in self.logs])
-        assert len(set(offsets)) == 1, f"{write} has the offsets {offsets}"
+        assert len(set(offsets)) == 1, f"{write} has the offsets {offsets} on the brokers"
         return offsets[0]
 
 
