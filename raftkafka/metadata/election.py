@@ -21,7 +21,7 @@ from enum import Enum
 from typing import Final
 
 from raftkafka.metadata.image import Defaults, PartitionState
-from raftkafka.model.features import BACKUP, LOG_STATE
+from raftkafka.model.features import BACKUP, HELD_ELR, LOG_STATE
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, LeaderEpoch, NodeId, PartitionEpoch
 
@@ -62,7 +62,6 @@ class Rules:
 
 
 _DIGITS_MAX: Final = 10
-HELD_ELR: Final = 15
 
 
 class Log(Enum):

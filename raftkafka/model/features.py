@@ -29,7 +29,7 @@ class FeatureRange:
         return f"{self.lowest} to {self.highest}"
 
 
-SUPPORTED: Final = FeatureRange(lowest=1, highest=14)
+SUPPORTED: Final = FeatureRange(lowest=1, highest=15)
 """The levels of this version. A new command raises `highest` and names the level in `since_level`."""
 
 TRANSACTION_VERSION: Final = "transaction.version"
@@ -77,6 +77,11 @@ BACKUP: Final = 13
 LOG_STATE: Final = 14
 """The first level at which a log directory keeps checksummed state for its logs. An older node would change the logs
 without it, and the next start would take these changes for damage.
+"""
+
+HELD_ELR: Final = 15
+"""The first level at which a replica that steps back from its disk stays eligible. An older node would apply the same
+commands to another ELR.
 """
 
 

@@ -10,7 +10,6 @@ from random import Random
 import pytest
 
 from raftkafka.client import Admin, NewTopic, Producer
-from raftkafka.metadata.election import HELD_ELR
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.errors import DiskFullError
 from raftkafka.model.settings.values import ControllerSettings, LogSettings, ReplicaSettings
@@ -204,8 +203,6 @@ def test_a_fault_of_all_disks_leaves_complete_replicas_eligible(
     fault, replicas, least, is_busy, apart_s, pause_s
 ) -> None:
     world = cluster()
-    for node in world.nodes.values():
-        node.features = replace(node.features, highest=max(HELD_ELR, node.features.highest))
     holders = tuple(range(1, replicas + 1))
 
     async def scenario(admin: Admin) -> None:

@@ -7,9 +7,10 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.metadata.decide.partitions import losses
-from raftkafka.metadata.election import HELD_ELR, Log, Rules, changed, out_of_reach, without
+from raftkafka.metadata.election import Log, Rules, changed, out_of_reach, without
 from raftkafka.metadata.image import Defaults
 from raftkafka.model.api.broker_lifecycle import BrokerHeartbeat, OfflineReplica
+from raftkafka.model.features import HELD_ELR
 from raftkafka.model.ids import TopicIdPartition
 from tests.unit.metadata.test_election import active, partition, state
 
