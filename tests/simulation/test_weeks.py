@@ -132,6 +132,7 @@ def test_an_accepted_record_is_not_delivered_again() -> None:
 @pytest.mark.core
 def test_sizes_may_swing_but_not_grow() -> None:
     assert not rules(checks.level([{"log": 900 + week % 2 * 4_000} for week in range(9)]))
+    assert not rules(checks.level([{"log": each} for each in (100, 247, 100, 247, 247, 247)]))
     assert rules(checks.level([{"log": 900 + week * 61} for week in range(9)])) == {checks.GROWTH}
     assert rules(checks.level([{"log": week * 100 + week % 2 * 4_000} for week in range(9)])) == {checks.GROWTH}
     assert not rules(checks.renewed_store(["x/owner", "x/1"], ["x/owner", "x/2"]))

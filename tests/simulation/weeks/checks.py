@@ -129,10 +129,10 @@ def trimmed_log(batches: Sequence[Batch], retained_ms: int) -> Findings:
 
 
 def level(sizes: Sequence[Mapping[str, int]]) -> Findings:
-    """`sizes` are bytes, measured once a week under the same load. They rise between cleanings, so their lows are compared."""
+    """`sizes` are bytes, measured once a week under the same load. They swing, so growth means higher lows and higher peaks."""
     for name in sizes[-1]:
         series = [each.get(name, 0) for each in sizes]
-        if min(series[-3:]) > min(series[-6:-3]) + SLACK_BYTES:
+        if all(bound(series[-3:]) > bound(series[-6:-3]) + SLACK_BYTES for bound in (min, max)):
             yield GROWTH, f"{name} keeps growing: {series}"
 
 
