@@ -118,7 +118,7 @@ def is_stand_in(header: BatchHeader) -> bool:
 
 def is_placeholder(header: BatchHeader) -> bool:
     """Whether the batch has neither records nor a producer. Compaction may leave one in the place of any batch."""
-    return not header.records_count and header.producer_id < 0
+    return not header.records_count and header.producer_id < 0 and not header.is_control
 
 
 def is_same_batch(ours: BatchHeader, theirs: BatchHeader, *, compacts: bool) -> bool:

@@ -420,6 +420,10 @@ class ProducerTable(Sequences):
         """The producers whose records wait for a marker."""
         return list(self._open)
 
+    def is_active(self, producer_id: int, epoch: int, cutoff_ms: int) -> bool:
+        """Whether this is the producer's epoch, and it has an open transaction or has written after `cutoff_ms`."""
+        return self.epoch_of(producer_id) == epoch and not _is_idle(self.packed[producer_id], cutoff_ms, self.end)
+
     def expire(self, *, now_ms: int, expiration_ms: int) -> int:
         """Remove the producers whose newest batch is older than `producer.id.expiration.ms`. Return their number.
 

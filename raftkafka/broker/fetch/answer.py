@@ -129,10 +129,11 @@ class FetchAnswer:
         return self.response(entries)
 
     def _drop_empty_batches(self) -> None:
+        cutoff_ms = self._checks.expiry_cutoff_ms()
         while self._with_empty:
             row, partition = self._with_empty.popitem()
             entry = self._answers[row]
-            records = empty_batches.without_needless(entry.records, partition.log.producers.packed)
+            records = empty_batches.without_needless(entry.records, partition.log.producers, cutoff_ms)
             self._answers[row] = replace(entry, records=records)
 
     def _without_session(self, rows: list[FetchRow]) -> tuple[list[FetchPartitionResponse], bool]:

@@ -26,7 +26,8 @@ class FetchChecks:
     """What decides whether this node serves a row of a fetch.
 
     `select_replica` is None if consumers read from leaders only (no `replica.selector.class`). `throttle` returns
-    the current throttle, or None while no `leader.replication.throttled.rate` is set.
+    the current throttle, or None while no `leader.replication.throttled.rate` is set. A producer that has not written
+    after `expiry_cutoff_ms` has expired.
     """
 
     def __init__(
@@ -36,11 +37,13 @@ class FetchChecks:
         store: MetadataStore,
         select_replica: SelectsReplica | None = None,
         throttle: Callable[[], ReplicaThrottle | None] = lambda: None,
+        expiry_cutoff_ms: Callable[[], int] = lambda: -1,
     ) -> None:
         self.replicas = replicas
         self.store = store
         self.select_replica = select_replica
         self.throttle = throttle
+        self.expiry_cutoff_ms = expiry_cutoff_ms
 
     def check(self, row: FetchRow, replica: bool, rack_id: str) -> Partition:
         """The partition to read.

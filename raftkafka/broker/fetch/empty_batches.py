@@ -10,13 +10,13 @@ not expired, because a link that copies the log needs their sequences.
 
 from __future__ import annotations
 
-from collections.abc import Container
 from typing import Final
 
 from raftkafka.model.ids import Offset
 from raftkafka.model.slices import sliced
 from raftkafka.record.header import CONTROL, HEADER_BYTES, Buffer, read_header
 from raftkafka.record.rewrite import placeholder
+from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import walk
 from raftkafka.storage.read.log_reads import LogReads
 from raftkafka.storage.read.planned_read import PlannedRead, ReadResult
@@ -57,13 +57,18 @@ async def continued(reads: LogReads, first: ReadResult, *, max_bytes: int, end: 
     )
 
 
-def without_needless(records: bytes | memoryview, producers: Container[int]) -> bytes | memoryview:
-    """These verified batches without the empty ones that are no data batch of one of the `producers`. May pause."""
+def without_needless(records: bytes | memoryview, producers: ProducerTable, cutoff_ms: int) -> bytes | memoryview:
+    """These verified batches without the empty ones, except those of producers that have written after `cutoff_ms`.
+
+    A table that was rebuilt or copied has all producers of the log until their next expiry check. May pause.
+    """
     view = memoryview(records)
     parts: list[Buffer] = []
     start = 0
     for batch in sliced(walk(view)):
-        if batch.size > HEADER_BYTES or (batch.producer_id in producers and not batch.attributes & CONTROL):
+        if batch.size > HEADER_BYTES:
+            continue
+        if not batch.attributes & CONTROL and producers.is_active(batch.producer_id, batch.producer_epoch, cutoff_ms):
             continue
         stop = batch.position + HEADER_BYTES
         if stop < len(view) or batch.attributes & CONTROL:

@@ -211,6 +211,7 @@ def routes(services: Services) -> Routes:
         store=services.store,
         select_replica=nearest if settings.replica_selector is ReplicaSelector.RACK_AWARE else None,
         throttle=lambda: services.throttles.leader,
+        expiry_cutoff_ms=services.log_dirs.expiry_cutoff_ms,
     )
     sessions = FetchSessions(
         slots=settings.fetch_session_slots,

@@ -337,6 +337,10 @@ class LogDirs:
             await in_slices(self._retention.apply, opened, [partition])
             await opened.save([partition])
 
+    def expiry_cutoff_ms(self) -> int:
+        """A producer that has not written after this time is due to expire."""
+        return self._clock.now_ms() - self._live.log.producer_id_expiration_ms
+
     async def expire_producers(self) -> None:
         """Forget idempotent producers that have been idle for `producer.id.expiration.ms`."""
         expiration_ms = self._live.log.producer_id_expiration_ms

@@ -14,6 +14,7 @@ from raftkafka.record.build import encode_records
 from raftkafka.record.header import HEADER_BYTES, iter_headers, read_header, stamp
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.rewrite import emptied
+from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.read import runs
 
 EMPTIED = 12
@@ -112,6 +113,14 @@ async def test_a_consumer_gets_only_the_empty_batches_of_known_producers_and_a_l
     headers = await headers_in(ask(world, partition, 0))
     assert [(each.base_offset, each.producer_id) for each in headers] == [(0, -1), (2, 8), (5, -1), (6, -1)]
     assert not any(each.is_control or each.is_transactional for each in headers)
+
+
+@pytest.mark.parametrize(("epoch", "cutoff_ms", "stays"), [(0, 499, True), (0, 500, False), (1, 499, False)])
+def test_an_empty_batch_of_an_old_epoch_or_of_a_producer_that_is_due_to_expire_is_needless(epoch, cutoff_ms, stays):
+    record = bytes(encode_records([(b"key", b"value", 500, ())], producer_id=7, producer_epoch=0, base_sequence=0))
+    producers, empty = ProducerTable(0), bytes(emptied(read_header(record)))
+    producers.note(7, epoch, 0, 0, 0, 500)
+    assert empty_batches.without_needless(empty + record, producers, cutoff_ms) == empty * stays + record
 
 
 async def test_a_follower_gets_every_empty_batch(world):
