@@ -210,6 +210,8 @@ class LogDirs:
 
     async def open(self, key: TopicIdPartition, topic: Topic) -> Partition:
         """The replica of a partition, with its log open. See `LogOpener.open`."""
+        if not self.holds(key):
+            await self._remover.delete_predecessor(key, topic.name)
         return await self._opener.open(key, topic)
 
     def configure(self, partition: Partition, topic: Topic) -> None:

@@ -132,6 +132,21 @@ class LogRemover:
                 self._history.settle(opened)
         self._undeleted.end_pass()
 
+    async def delete_predecessor(self, key: TopicIdPartition, topic: str) -> None:
+        """Delete the log of a deleted topic of this name, which the start has found. The image must be current.
+
+        The new log takes its folder, and sets aside whatever is still there. Only the checksummed state proves that the
+        log is another topic's, and not this one's with a damaged id.
+        """
+        name = (topic, int(key.partition))
+        for opened in self._table.online():
+            old = opened.found_by_name.get(name, key)
+            if old == key or old not in opened.found or old in opened.partitions:
+                continue
+            listed = None if opened.directory.state_file is None else opened.directory.state.logs.get(name)
+            if listed is not None and listed.topic_id == old.topic_id and self._history.is_proven(opened, old):
+                await self._delete_stray(opened, old, topic)
+
     async def _delete_stray(self, opened: OpenLogDir, key: TopicIdPartition, topic: str) -> None:
         opened.found.pop(key, None)
         opened.damaged.pop(key, None)

@@ -9,6 +9,7 @@ from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs import log_remover
 from raftkafka.broker.logs.damaged_copies import LOOK_S
 from raftkafka.model.errors import CorruptionError, DiskFullError, FileError, StorageError
+from raftkafka.model.features import LOG_STATE
 from raftkafka.storage.directory.folders import PARTITION_METADATA_FILE, encode_partition_metadata
 from tests.unit.broker.logs.restarted import LOGS, Restarted, image, journaled, key, stopped, topic
 
@@ -96,6 +97,26 @@ async def test_a_stray_whose_topic_id_differs_from_the_listed_one_is_kept(caplog
     await node.logs.delete_strays(image())
     assert node.folders() == [KEPT]
     assert "its topic id may be damaged" in caplog.text
+
+
+async def test_the_log_of_a_topic_that_was_recreated_while_the_node_was_down_is_deleted():
+    node = await stopped("x")
+    node.start()
+    assert (await node.open("x", mark=b"!")).log.log_end_offset == 0
+    await node.logs.delete_strays(image(topic("x", mark=b"!")))
+    assert (node.folders(), node.logs.holds(key("x"))) == (["x-0"], False)
+
+
+@pytest.mark.parametrize("doubt", ["history", "damaged id", "no checksum"])
+async def test_a_log_in_the_folder_of_a_new_one_is_kept_unless_it_is_known_to_be_a_deleted_topics(doubt):
+    node = await stopped("x", level=LOG_STATE - (doubt == "no checksum"))
+    if doubt == "damaged id":
+        node.disk.write_atomic(f"/a/x-0/{PARTITION_METADATA_FILE}", encode_partition_metadata(key("x", b"?").topic_id))
+    node.start()
+    if doubt == "history":
+        assert not node.logs.history.load()
+    await node.open("x", mark=b"!")
+    assert node.folders() == ["x-0", KEPT]
 
 
 async def test_an_unfinished_deletion_spares_the_log_of_a_new_topic_with_the_same_name():
