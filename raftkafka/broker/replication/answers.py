@@ -4,9 +4,10 @@ Layer 3. `replica.follower` decides where. Invariants: records that the leader h
 leader epochs, never to the high watermark (KIP-101). The exception is a log that has missed a tombstone or a marker,
 which is copied again (I3). Records are applied only if the leader epoch and the log end are still those of the request.
 
-A log that ends where the leader's begins cannot always be compared with it. If it has diverged, no marker would end its
-open transactions, so it drops them, together with the records that the leader has deleted. It keeps its producers,
-which it needs to recognize retries (I8). A tiered log drops other records only once it has found them in the store (O4).
+A log that ends where the leader's begins cannot always be compared with it. If it has diverged, or if their markers
+have expired, nothing would end its open transactions. So it drops them, together with the records that the leader has
+deleted. It keeps its producers, which it needs to recognize retries (I8). A tiered log drops other records only once it
+has found them in the store (O4).
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from raftkafka.broker.partitions.head_rules import may_follow
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.followed import BEYOND_END, Followed
 from raftkafka.broker.replication.imports import keeps_import
-from raftkafka.broker.replication.tails import may_differ, shares_last_epoch
+from raftkafka.broker.replication.tails import may_differ
 from raftkafka.broker.replication.truncations import Truncations
 from raftkafka.compiled import COMPILED
 from raftkafka.model.api.fetch import START_AGAIN, FetchPartition, FetchPartitionResponse, FetchResponse
@@ -101,7 +102,7 @@ class Answers:
         appended, size, head, start = 0, len(records), partition.head, response.log_start_offset
         # The leader has deleted all that could vouch for such a tail. A transaction in it may never end.
         is_unverified = log.appender.log_end_offset == start and not followed.is_in_sync(partition)
-        may_hang = is_unverified and bool(log.producers.open_producers()) and not shares_last_epoch(partition, records)
+        may_hang = is_unverified and bool(log.producers.open_producers())
         if head.manifest and (may_hang or not may_follow(log, head, start) or may_differ(partition, response)):
             self._start_in_tier(partition, log.appender.log_end_offset)
             return 0
@@ -189,6 +190,8 @@ class Answers:
         assert diverging is not None
         if diverging == START_AGAIN:
             cut = response.log_start_offset  # A tiered log keeps what the leader has only in the store (O4).
+            if log.saved.imported_end:
+                log.saved.forget_import()  # The leader has compared the epochs, so it has had these records too.
         else:
             cut = follower.truncation_offset(
                 epochs=log.epochs, log_end_offset=log.appender.log_end_offset, diverging=diverging

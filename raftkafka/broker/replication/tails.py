@@ -11,7 +11,7 @@ from raftkafka.model.ids import Offset
 from raftkafka.storage.batches import walk
 
 
-def shares_last_epoch(partition: Partition, records: bytes | memoryview) -> bool:
+def _shares_last_epoch(partition: Partition, records: bytes | memoryview) -> bool:
     """Whether the leader's log goes on in the epoch of this log's last batch, which proves that the two agree."""
     first = next(walk(records), None)
     last_epoch = partition.log.epochs.epoch_at(Offset(partition.appender.log_end_offset - 1))
@@ -31,4 +31,4 @@ def may_differ(partition: Partition, response: FetchPartitionResponse) -> bool:
     if end == head.end and head.last_epoch >= 0:
         return partition.log.epochs.epoch_at(Offset(end - 1)) != head.last_epoch
     is_in_sync = partition.state is not None and partition.node_id in partition.state.isr
-    return not is_in_sync and not shares_last_epoch(partition, response.records)
+    return not is_in_sync and not _shares_last_epoch(partition, response.records)

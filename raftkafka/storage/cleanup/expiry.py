@@ -15,7 +15,8 @@ from raftkafka.ports.disk import Disk
 from raftkafka.replica.catching_up import CatchingUp
 from raftkafka.storage.segment.segment import base_offsets, file_name
 
-EXPIRED_SUFFIX: Final = ".expired"
+EXPIRED_SUFFIX: Final = ".expired.tmp"
+"""Earlier releases do not update the file. They remove a name that ends like this, so no stale one survives a rollback."""
 
 
 class Expiry:

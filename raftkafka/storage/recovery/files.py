@@ -9,6 +9,7 @@ from typing import Final
 from raftkafka.model.errors import DiskFullError
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
+from raftkafka.storage.cleanup.expiry import EXPIRED_SUFFIX
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.epoch_file import EPOCHS_FILE, NEXT_SUFFIX
 from raftkafka.storage.journal.voids import VOIDS_FILE
@@ -40,7 +41,8 @@ def find_segments(disk: Disk, directory: str, names: Sequence[str], config: LogC
     for name in sliced(names):
         stem, dot, suffix = name.partition(".")
         orphan = dot + suffix in (INDEX_SUFFIX, TIME_INDEX_SUFFIX, ABORT_INDEX_SUFFIX) and stem not in stems
-        if name.endswith((DELETED_SUFFIX, ".tmp")) or orphan or (clean and name.endswith(ASIDE_SUFFIX)):
+        is_unfinished = name.endswith((DELETED_SUFFIX, ".tmp")) and not name.endswith(EXPIRED_SUFFIX)
+        if is_unfinished or orphan or (clean and name.endswith(ASIDE_SUFFIX)):
             disk.remove(f"{directory}/{name}")
     segments: list[Segment] = []
     for base in sliced(bases):

@@ -6,7 +6,7 @@ import pytest
 
 from raftkafka.broker.replication.followed import OFFER_BYTES
 from raftkafka.broker.replication.progress import note_progress
-from raftkafka.model.api.fetch import EpochEndOffset, Fetch, FetchPartition
+from raftkafka.model.api.fetch import START_AGAIN, EpochEndOffset, Fetch, FetchPartition
 from raftkafka.model.errors import ErrorCode
 from raftkafka.storage.saved_log import IMPORTED_SUFFIX
 from raftkafka.storage.segment.segment import file_name
@@ -26,6 +26,13 @@ def offers(follower):
     follower.followed.pausing.end(follower.key)
     follower.followed.look()
     return follower.followed.session.rows[follower.key].max_bytes == OFFER_BYTES
+
+
+async def test_an_import_that_the_leader_has_compacted_since_is_copied_again():
+    follower = await following(watermark=0)
+    path = mark_imported(follower, 3)
+    follower.take(diverging_epoch=START_AGAIN)
+    assert (follower.offsets, offers(follower), follower.replica.disk.exists(path)) == ((0, 0, 0), False, False)
 
 
 @pytest.mark.parametrize("leader_end", [0, 2])

@@ -148,6 +148,14 @@ async def test_the_follower_drops_all_that_the_leader_can_send_again_without_rep
     assert "lost" not in caplog.text
 
 
+async def test_a_transaction_that_is_open_at_the_leaders_start_does_not_wait_for_its_expired_marker():
+    follower = await following(watermark=3, in_transaction=True)
+    follower.take(diverging_epoch=START_AGAIN, log_start_offset=1)
+    assert follower.log.producers.open_producers()
+    follower.take(records=stored_batch(5), log_start_offset=1, high_watermark=6)  # in the epoch of its own last batch
+    assert (follower.offsets, follower.replica.last_stable_offset) == ((1, 6, 6), 6)
+
+
 @pytest.mark.parametrize(("offset", "watermark", "until"), [(3, 9, 0), (5, 9, 9), (5, 0, 0)])
 async def test_a_follower_that_copies_a_gap_knows_that_something_may_have_expired_there(offset, watermark, until):
     follower = await following(watermark=0)

@@ -24,8 +24,9 @@ async def test_an_expiry_is_known_after_a_restart(written):
     log = await about_to_expire(written)
     await log.clean("z", now_ms=HORIZON_MS)
     assert (log.log.expiry.until, log.offsets(EXPIRED_SUFFIX)) == (3, [3])
-    await log.reopen()
-    assert log.log.expiry.until == 3
+    for _ in range(2):  # The first start must not remove the file as an unfinished one.
+        await log.reopen()
+        assert log.log.expiry.until == 3
 
 
 async def test_an_expiry_is_durable_before_its_segment_is_replaced():
