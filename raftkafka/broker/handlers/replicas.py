@@ -22,6 +22,8 @@ from raftkafka.storage.directory.folders import kept_logs
 _KeptLogs = dict[tuple[TopicId, int], list[str]]
 
 WAIT_MAX_S: Final = 30.0
+KEPT_LOGS_MAX: Final = 4
+"""The most damaged logs that one replica names."""
 _FAULTS: Final = (
     (CorruptionError, api.ReplicaFault.DAMAGED),
     (FileError, api.ReplicaFault.FILE),
@@ -59,7 +61,8 @@ def _kept_logs(services: Services, disk: Disk) -> _KeptLogs:
     # A listing would block the event loop on a disk that hangs.
     for directory in () if services.replicas.has_hung_disk else services.settings.log_dirs:
         with suppress(StorageError):
-            kept |= kept_logs(disk, str(directory.absolute()))
+            for key, paths in kept_logs(disk, str(directory.absolute())).items():
+                kept.setdefault(key, []).extend(paths)
     return kept
 
 
@@ -76,8 +79,9 @@ def _state_of(services: Services, key: TopicIdPartition, kept: Callable[[Disk], 
         )
     elif held is not None:
         if own not in state.isr and len(state.isr) <= 1:  # it may have what the last eligible replica has lost
-            copies = kept(held.space.disk).get(key)
-            row = replace(row, path=copies[-1] if copies else services.log_dirs.found.path_of(key, held.topic))
+            copies = kept(held.space.disk).get(key, [])[-KEPT_LOGS_MAX:]
+            folders = [services.log_dirs.found.path_of(key, held.topic), *copies]
+            row = replace(row, path=api.FOLDER_SEPARATOR.join(folders))
         return _reaching(row, held.earliest_offset, held.log.log_end_offset, held.log.epochs)
     elif state.leader == NO_NODE and own in state.emptied and not services.log_dirs.holds(key):
         row = replace(row, fault=api.ReplicaFault.MISSING.value, cause="its log is in none of the log directories")

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.history import DescribePartitionHistoryResponse
-from raftkafka.model.api.replicas import LOST, ReplicaFault, ReplicaState, most_complete
+from raftkafka.model.api.replicas import FOLDER_SEPARATOR, LOST, ReplicaFault, ReplicaState, most_complete
 from raftkafka.model.escaping import shell_command
 from raftkafka.model.features import LOG_STATE
 from raftkafka.model.frozen import frozen
@@ -18,7 +19,6 @@ _STEPS: Final[dict[int, str]] = {
     ReplicaFault.DISK: "Repair or mount the disk, and restart broker {}. See the runbook log-directory-offline.",
     ReplicaFault.FULL: "Free some space on broker {}. See the runbook disk-filling.",
 }
-_KEPT_SUFFIX: Final = "-stray"
 _NAMES: Final = {each.value: each.name.lower() for each in ReplicaFault}
 
 
@@ -30,6 +30,14 @@ class Advice(NamedTuple):
     cause: str
     remedy: str
     command: str | None = None
+
+
+class _Copy(NamedTuple):
+    """A folder on another broker that may have the records of a lost log."""
+
+    node: int
+    path: str
+    is_damaged: bool
 
 
 @frozen
@@ -68,32 +76,26 @@ class Situation:
         remedy, command = self._last_resort(offline)
         if offline.fault == ReplicaFault.MISSING:
             saving = "".join(
-                f"Save the damaged log that broker {each.node_id} keeps in {each.path}, which may have lost records: "
+                f"Save the damaged log that broker {each.node} keeps in {each.path}, which may have lost records: "
                 "`rk log dump --deep` shows them. "
-                for each in self._kept_copies(offline)
+                for each in self._copies(offline)
+                if each.is_damaged
             )
             remedy = f"If the log still exists, put it back and restart broker {node}. If not: {saving}{remedy}"
         return remedy, command
 
-    def _kept_copies(self, lost: ReplicaState) -> list[ReplicaState]:
-        """The other replicas whose `path` is a damaged log. Its damage is hardly ever in the same batch."""
-        return [
-            each
-            for each in self.replicas
-            if each is not lost
-            and each.path
-            and (each.fault == ReplicaFault.DAMAGED or each.path.endswith(_KEPT_SUFFIX))
-        ]
-
-    def _from_copies(self, lost: ReplicaState, copies: Sequence[ReplicaState]) -> tuple[str, str]:
-        """The repair that takes the damaged batches from the folders of these replicas."""
-        places = " and ".join(f"{each.path} on broker {each.node_id}" for each in copies)
-        remedy = (
-            f"The damaged records may be intact in {places}. Stop broker {lost.node_id}, copy such a folder to its "
-            "machine, and run this there with the path of the copy. It shows what a repair recovers and what it loses, "
-            "and changes nothing yet:"
-        )
-        return remedy, shell_command("rk log repair", lost.path, **{"from": [each.path for each in copies]})
+    def _copies(self, lost: ReplicaState) -> list[_Copy]:
+        """The other brokers' logs that have records. Two logs are hardly ever damaged in the same batch."""
+        copies = []
+        for each in sorted(self.replicas, key=lambda each: each.node_id):
+            if each is lost:
+                continue
+            own, *kept = each.path.split(FOLDER_SEPARATOR)
+            is_damaged = each.fault == ReplicaFault.DAMAGED
+            if own and (is_damaged or (not each.fault and _has_records(each))):
+                copies.append(_Copy(each.node_id, own, is_damaged))
+            copies += [_Copy(each.node_id, path, is_damaged=True) for path in kept]
+        return copies
 
     def _last_resort(self, lost: ReplicaState) -> tuple[str, str | None]:
         topic, number = self.place
@@ -104,21 +106,25 @@ class Situation:
         chooses_best = self.feature_level >= LOG_STATE
         if best is not None and chooses_best and best.holds_all_of(lost):
             return f"Nothing to do: broker {best.node_id} has all its records, and is about to lead.", None
-        if lost.fault == ReplicaFault.DAMAGED and (kept := self._kept_copies(lost)):
-            return self._from_copies(lost, kept)
-        if best is not None and best.end_offset > best.start_offset:
-            if lost.fault == ReplicaFault.DAMAGED and best.end_offset < lost.end_offset:
-                other_way = f"`{elect}` would elect broker {best.node_id}, which has the most. {_loss(best, lost)}"
-                other_way = other_way if chooses_best else "An unclean election would lose the newest records"
-                if best.path:
-                    dry_run, repair = self._from_copies(lost, [best])
-                return f"{other_way} that way, so look at a repair first. {dry_run}", repair
+        copies = self._copies(lost)
+        may_repair = lost.fault == ReplicaFault.DAMAGED
+        has_damaged_copy = any(each.is_damaged for each in copies)
+        if best is not None and _has_records(best):
+            if may_repair and (has_damaged_copy or best.end_offset < lost.end_offset):
+                other_way = (
+                    f"`{elect}` would elect broker {best.node_id}, which has the most. {_loss(best, lost)} that way"
+                    if chooses_best
+                    else "An unclean election may lose the newest records"
+                ) + ", so look at a repair first. "
+                return _from_copies(lost, copies, other_way) if copies else (other_way + dry_run, repair)
             if not chooses_best:
                 return (
                     f"Stop broker {lost.node_id} and elect another replica. The records that it lacks are lost:",
                     elect,
                 )
             return f"Elect broker {best.node_id}, which has the most. {_loss(best, lost)}:", elect
+        if may_repair and copies:
+            return _from_copies(lost, copies)
         if self.has_backup:
             restore = shell_command("rk backup restore", topic=topic, **{"as": f"{topic[:240]}-restored"})
             return (
@@ -128,6 +134,26 @@ class Situation:
         if lost.fault == ReplicaFault.MISSING:
             return "Begin again with an empty log. All records of the partition are lost:", elect
         return dry_run, repair
+
+
+def _has_records(replica: ReplicaState) -> bool:
+    return replica.end_offset > replica.start_offset
+
+
+def _from_copies(lost: ReplicaState, copies: Sequence[_Copy], other_way: str = "") -> tuple[str, str]:
+    """The repair that takes the damaged batches from these folders."""
+    # Brokers often have the same log.dirs, so a folder's own path may be that of the damaged log, or of another copy.
+    outside = f"{posixpath.dirname(posixpath.normpath(lost.path))}-copies"
+    targets = [f"{outside}/{number}/{posixpath.basename(each.path)}" for number, each in enumerate(copies, 1)]
+    places = [f"{each.path} on broker {each.node}" for each in copies]
+    moves = ", and ".join(f"{place} to {target}" for place, target in zip(places, targets, strict=True))
+    remedy = (
+        f"The damaged records may be intact in {' and '.join(places)}. {other_way}Stop broker {lost.node_id}. Copy "
+        f"{moves} on the machine of broker {lost.node_id}. Keep each copy outside the log directory: there it could "
+        "overwrite the only log with the newest records. Then run this on that machine. It shows what a repair "
+        "recovers and what it loses, and changes nothing yet:"
+    )
+    return remedy, shell_command("rk log repair", lost.path, **{"from": targets})
 
 
 def _loss(best: ReplicaState, lost: ReplicaState) -> str:

@@ -14,6 +14,9 @@ from raftkafka.model.ids import NO_EPOCH, NO_OFFSET, LeaderEpoch, Offset, Partit
 REPLICAS_MAX: Final = 1_000
 """The most replicas that one node describes in a response."""
 
+FOLDER_SEPARATOR: Final = "\0"
+"""Separates the folders in `ReplicaState.path`. A further field would be malformed for release 0.5.0."""
+
 
 class ReplicaFault(IntEnum):
     """Why a replica is offline. With the last three, its records are still there."""
@@ -52,7 +55,8 @@ class DescribeReplicas(Request):
 class ReplicaState:
     """One replica. `last_epoch` is the leader epoch of its last batch. For a damaged or missing log, the epoch and the
     offsets describe what it held. They are -1 unless the node is certain. `path` is the folder of an offline log. If at
-    most one other replica is in sync, a working one that is not names the damaged log that it keeps, or else its own.
+    most one other replica is in sync, a working one that is not names its own folder and then the damaged logs that
+    it keeps, separated by NUL characters.
     """
 
     node_id: BrokerId

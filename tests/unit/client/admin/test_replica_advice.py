@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import shlex
+from pathlib import PurePosixPath
+
 import pytest
 
 from raftkafka.client.admin.partition_history import sentences
 from raftkafka.client.admin.replica_advice import Situation
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.history import DescribePartitionHistoryResponse
-from raftkafka.model.api.replicas import ReplicaFault, ReplicaState
+from raftkafka.model.api.replicas import FOLDER_SEPARATOR, ReplicaFault, ReplicaState
 
 
 def replica(node_id, **fields):
@@ -17,6 +20,8 @@ def replica(node_id, **fields):
 
 
 KEPT = "/logs/t-0.0-stray"
+BOTH = f"/logs/t-0{FOLDER_SEPARATOR}{KEPT}"
+COPY = "'/my logs-copies/1/t-0'"
 
 
 def report(fault=ReplicaFault.DAMAGED, *, others=(), level=14, has_backup=False, **state):
@@ -47,18 +52,64 @@ def report(fault=ReplicaFault.DAMAGED, *, others=(), level=14, has_backup=False,
         ({"others": [replica(2, end_offset=4)]}, "look at a repair first"),
         ({"others": [replica(2, end_offset=2)]}, "rk log repair"),
         ({"others": [replica(2, fault=ReplicaFault.FILE)]}, "Bring the replica on broker 2 online"),
-        ({"others": [replica(2, end_offset=4, path="/logs/t-0")]}, "rk log repair '/my logs/t-0' --from /logs/t-0"),
-        ({"others": [replica(2, end_offset=2, path=KEPT)], "has_backup": True}, f"--from {KEPT}"),
-        ({"others": [replica(2, end_offset=4, path=KEPT)]}, f"may be intact in {KEPT} on broker 2"),
-        ({"others": [replica(2, fault=ReplicaFault.DAMAGED, path="/logs/t-0")]}, "t-0' --from /logs/t-0"),
+        ({"others": [replica(2, end_offset=4, path="/logs/t-0")]}, f"repair '/my logs/t-0' --from {COPY}"),
+        ({"others": [replica(2, end_offset=2, path=BOTH)], "has_backup": True}, "-copies/1/t-0.0-stray'"),
+        ({"others": [replica(2, end_offset=2, path=BOTH)]}, f"may be intact in {KEPT} on broker 2"),
+        ({"others": [replica(2, fault=ReplicaFault.DAMAGED, path="/logs/t-0")]}, f"t-0' --from {COPY}"),
         (
-            {"others": [replica(2, end_offset=4, path=KEPT)], "fault": ReplicaFault.MISSING, "leader": -1, "isr": ()},
+            {"others": [replica(2, end_offset=4, path=BOTH)], "fault": ReplicaFault.MISSING, "leader": -1, "isr": ()},
             f"Save the damaged log that broker 2 keeps in {KEPT}",
         ),
     ],
 )
 def test_advice(given, words):
     assert words in report(**given)
+
+
+def sources(text):
+    """The folders that the advised command names with --from."""
+    words = shlex.split(next(line for line in text.splitlines() if line.startswith("  rk ")))
+    assert words[:4] == ["rk", "log", "repair", "/my logs/t-0"]
+    return words[5::2]
+
+
+@pytest.mark.parametrize("other", [{"end_offset": 4}, {"fault": ReplicaFault.DAMAGED}])
+def test_with_the_same_log_dirs_each_copy_goes_to_its_own_place_outside_the_log_directory(other):
+    text = report(others=[replica(2, **other), replica(3, end_offset=3)])
+    targets = sources(text)
+    assert len(set(targets)) == 2
+    for node, target in zip((2, 3), targets, strict=True):
+        assert not PurePosixPath(target).is_relative_to("/my logs")
+        assert PurePosixPath(target).name == "t-0"  # the repair reads the partition from the name
+        assert f"/my logs/t-0 on broker {node} to {target}" in text
+    assert "outside the log directory" in text
+
+
+@pytest.mark.parametrize(
+    ("other", "level", "election"),
+    [
+        ({"end_offset": 4}, 14, "would elect broker 2, which has the most. Offsets 4 to 8 are lost"),
+        ({"last_epoch": 2}, 14, "would elect broker 2, which has the most. Its log ends before offset 9"),
+        ({"end_offset": 4}, 13, "An unclean election may lose"),
+    ],
+)
+def test_a_stray_folder_hides_neither_the_working_log_nor_the_election(other, level, election):
+    text = report(others=[replica(2, path=BOTH, **other)], level=level)
+    assert f"intact in /logs/t-0 on broker 2 and {KEPT} on broker 2." in text
+    assert [PurePosixPath(each).name for each in sources(text)] == ["t-0", "t-0.0-stray"]
+    assert election in text
+
+
+def test_an_empty_working_log_is_neither_copied_nor_elected():
+    text = report(others=[replica(2, path=BOTH, end_offset=2)])
+    assert sources(text) == ["/my logs-copies/1/t-0.0-stray"]
+    assert "elect" not in text
+
+
+def test_a_broker_of_an_earlier_release_names_no_folder():
+    text = report(others=[replica(2, path="", end_offset=4)])
+    assert sources(text) == []
+    assert "Offsets 4 to 8 are lost" in text
 
 
 @pytest.mark.parametrize(
