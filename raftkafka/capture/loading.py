@@ -11,7 +11,7 @@ import asyncio
 import shutil
 from asyncio.tasks import sleep
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from itertools import takewhile
 from pathlib import Path
 from typing import Final, Unpack
@@ -20,15 +20,19 @@ from raftkafka.capture.contents import Capture, CapturedTopic, CaptureError
 from raftkafka.capture.frames import BATCHES, read_frames
 from raftkafka.capture.staging import StagedLog
 from raftkafka.client.admin.admin import Admin
+from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.client.connection.security import SecurityOptions
 from raftkafka.client.types import OffsetAndMetadata, TopicPartition
 from raftkafka.metadata.topic_configs import why_invalid, why_not_for_schemas
+from raftkafka.model.api.cluster import TopicMetadata
+from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.errors import ApiError, CorruptionError
 from raftkafka.model.ids import NodeId, PartitionIndex
 from raftkafka.model.settings.values import INT64_MAX
 from raftkafka.model.topics import SCHEMAS_TOPIC
+from raftkafka.storage.directory.folders import PARTITION_METADATA_FILE, encode_partition_metadata
 from raftkafka.storage.directory.log_directory import STAGED_DIRECTORY
 
 CLIENT_ID: Final = "raftkafka-testing"
@@ -36,6 +40,7 @@ REPLICAS: Final = 3
 TIMEOUT_S: Final = 300
 _POLL_S: Final = 0.005
 _UNFINISHED: Final = f"{STAGED_DIRECTORY}.tmp"
+_NO_RETENTION: Final = {"retention.ms": "-1", "retention.bytes": "-1"}
 _NOT_LOADED: Final = frozenset(
     {
         "follower.replication.throttled.replicas",
@@ -88,20 +93,64 @@ def loaded_configs(topic: CapturedTopic) -> dict[str, str]:
     if topic.name == SCHEMAS_TOPIC:  # a cluster with a schema registry refuses other values
         configs = {key: it for key, it in configs.items() if not why_not_for_schemas({key: it})}
         configs["cleanup.policy"] = "compact"
-    configs |= {"retention.ms": "-1", "retention.bytes": "-1"}
+    configs |= _NO_RETENTION
     if "compact" in configs.setdefault("cleanup.policy", "delete"):
         configs["min.compaction.lag.ms"] = str(INT64_MAX)
     return configs
 
 
 async def serve(admin: Admin, capture: Capture, log_dirs: Mapping[int, Path], *, topics: Sequence[str]) -> None:
-    """Create these `topics` of a staged capture, wait until all its records are readable, and commit its offsets."""
-    if topics:
-        await admin.create_topics([_new_topic(capture.topics[each], sorted(log_dirs)) for each in topics])
+    """Create these `topics` of a staged capture, wait until all its records are readable, and commit its offsets.
+
+    Raises CaptureError, before it creates a topic, if another client has created one of the capture's topics.
+    """
+    existing = await admin.known_topics(capture.topics)
+    for topic in existing:
+        await _wait_for_logs(topic, log_dirs)
+    for topic in existing:
+        if topic.name in topics or not await _is_from_load(admin, topic, capture, log_dirs):
+            raise CaptureError(f"cannot load {capture.path}: topic {topic.name!r} already exists")
+    try:
+        if topics:
+            await admin.create_topics([_new_topic(capture.topics[each], sorted(log_dirs)) for each in topics])
+    except ApiError as error:
+        if not error.code.retriable:
+            # The cluster may have accepted other topics. They need their files before the caller removes them.
+            for topic in await admin.known_topics(topics):
+                await _wait_for_logs(topic, log_dirs)
+        raise
     async with asyncio.timeout(TIMEOUT_S):
         while _has_files_left(log_dirs) or not await _is_readable(admin, capture):
             await sleep(_POLL_S)
     await _commit(admin, capture)
+
+
+async def _is_from_load(admin: Admin, topic: TopicMetadata, capture: Capture, log_dirs: Mapping[int, Path]) -> bool:
+    """Whether an existing topic has taken all its staged files, and keeps their records. Call `_wait_for_logs` first."""
+    partitions = capture.topics[topic.name].partitions
+    staged = [each / STAGED_DIRECTORY / f"{topic.name}-{n}" for each in log_dirs.values() for n in range(partitions)]
+    if len(topic.partitions) != partitions or any(each.exists() for each in staged):
+        return False
+    # A topic that a client creates after `stage` takes the files too, but its retention would remove the records.
+    [configs] = (await admin.describe_configs([ConfigResource(ResourceType.TOPIC, topic.name)])).values()
+    return _NO_RETENTION.items() <= {each.name: each.value for each in configs}.items()
+
+
+async def _wait_for_logs(topic: TopicMetadata, log_dirs: Mapping[int, Path]) -> None:
+    """Wait until each replica of the topic has taken its staged files, or has a log without them."""
+    metadata = encode_partition_metadata(topic.topic_id)
+
+    def will_take(directory: Path, name: str) -> bool:
+        with suppress(FileNotFoundError):
+            if (directory / name / PARTITION_METADATA_FILE).read_bytes() == metadata:
+                return False
+        return (directory / STAGED_DIRECTORY / name).exists()
+
+    async with asyncio.timeout(TIMEOUT_S):
+        for partition in topic.partitions:
+            for node in log_dirs.keys() & partition.replica_nodes:
+                while will_take(log_dirs[node], f"{topic.name}-{partition.partition}"):
+                    await sleep(_POLL_S)
 
 
 def _replicas(partition: int, nodes: Sequence[int]) -> tuple[NodeId, ...]:
@@ -149,8 +198,11 @@ def _has_files_left(log_dirs: Mapping[int, Path]) -> bool:
 
 def remove_staged(log_dirs: Mapping[int, Path]) -> None:
     for directory in log_dirs.values():
-        for name in (_UNFINISHED, STAGED_DIRECTORY):
-            shutil.rmtree(directory / name, ignore_errors=True)
+        shutil.rmtree(directory / _UNFINISHED, ignore_errors=True)
+        # Rename first: neither a node nor a later run may take files that are partly removed.
+        with suppress(FileNotFoundError):
+            (directory / STAGED_DIRECTORY).rename(directory / _UNFINISHED)
+        shutil.rmtree(directory / _UNFINISHED, ignore_errors=True)
 
 
 async def _is_readable(admin: Admin, capture: Capture) -> bool:

@@ -113,6 +113,7 @@ def up(
     if (taken := port_in_use(places)) is not None:
         raise StartupError(f"port {taken} is in use; choose others with {options}")
     empty = without_data(places[:there])
+    _remove_given_up_load(directory, places)
     voters = voters_in(directory) if there else frozenset(place.node_id for place in places)
     more = partial(security.properties, directory, nodes=len(places)) if secure else _nothing
     prepare(directory, places, voters=voters, more=more, has_store=True, keeps_edits=True)
@@ -165,14 +166,28 @@ def _captures(directory: Path, given: Capture | None, *, grows: bool) -> list[Ca
     from raftkafka.model.errors import StartupError
 
     captures = [] if given is None else [given]
-    if (unfinished := UnfinishedLoad(directory).capture(given)) is None:
+    note = UnfinishedLoad(directory)
+    if (unfinished := note.capture(given)) is None:
         return captures
     if grows:
         raise StartupError(
-            f"the load of {unfinished.path} was interrupted; run rk up without --nodes first, to finish it"
+            f"the load of {unfinished.path} was interrupted; run rk up without --nodes first, to finish it. {note.way_out}"
         )
     say(f"the load of {unfinished.path} was interrupted, and goes on now")
     return captures if unfinished is given else [unfinished, *captures]
+
+
+def _remove_given_up_load(directory: Path, places: Sequence[NodePlace]) -> None:
+    """Remove staged files that have no note, before a node can start a new topic of the same name from them."""
+    from raftkafka.cli.up.unfinished_load import UnfinishedLoad
+
+    if UnfinishedLoad(directory).exists() or not any(any(each.directory.glob(".staged*")) for each in places):
+        return
+    # Imported here, because other starts do not need this large module.
+    from raftkafka.capture.loading import remove_staged
+
+    remove_staged({each.node_id: each.directory for each in places})
+    say("removed the staged files of a load that was given up; its topics may lack records or group offsets")
 
 
 def _load(capture: Capture, directory: Path, places: Sequence[NodePlace], options: dict[str, Any]) -> None:

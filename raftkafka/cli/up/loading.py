@@ -1,7 +1,8 @@
 """`rk up --load`: loads a capture once, so that the same command can start the cluster again.
 
 Layer 5. Invariant: the note of an unfinished load and the staged files stay until all records and offsets are there, so
-the next `rk up` can finish a load that was interrupted at any step.
+the next `rk up` can finish a load that was interrupted at any step. A load that is refused would be refused again, so it is
+given up: its error says so, and the next `rk up` starts.
 """
 
 from __future__ import annotations
@@ -16,14 +17,20 @@ from raftkafka.cli.output import line
 from raftkafka.cli.up.layout import NodePlace
 from raftkafka.cli.up.unfinished_load import UnfinishedLoad
 from raftkafka.client.admin.admin import Admin
-from raftkafka.model.errors import ApiError, CorruptionError
+from raftkafka.model.errors import ApiError, RaftKafkaError
 
 
 async def load_once(capture: Capture, directory: Path, places: Sequence[NodePlace], options: Mapping[str, Any]) -> None:
     """Load the capture unless an earlier run has done so. `options` are those of the client. Raises CaptureError."""
-    with loading_errors(capture):
-        async with Admin(places[0].address, client_id=CLIENT_ID, **options) as admin:
-            await _load(admin, capture, directory, {each.node_id: each.directory for each in places})
+    unfinished = UnfinishedLoad(directory)
+    try:
+        with loading_errors(capture):
+            async with Admin(places[0].address, client_id=CLIENT_ID, **options) as admin:
+                await _load(admin, capture, directory, {each.node_id: each.directory for each in places})
+    except RaftKafkaError as error:
+        if not unfinished.exists():
+            raise
+        raise CaptureError(f"{error}. The next rk up tries again. {unfinished.way_out}") from error
 
 
 async def _load(admin: Admin, capture: Capture, directory: Path, log_dirs: Mapping[int, Path]) -> None:
@@ -42,22 +49,27 @@ async def _load(admin: Admin, capture: Capture, directory: Path, log_dirs: Mappi
         clean_up()
         line(f"{capture.path} is already loaded; to start over, choose another --data-dir")
         return
-    if existing and not (unfinished.exists() and is_staged(log_dirs)):
-        clean_up()
+    if existing and not unfinished.exists():
         raise CaptureError(
             f"cannot load {capture.path}: topic {min(existing)!r} already exists in {directory}; choose another --data-dir"
         )
     try:
         if not existing:
             unfinished.begin(capture)
-            await stage(capture, log_dirs)
+            with loading_errors(capture):  # no topic has been created yet, so a disk error also ends the load
+                await stage(capture, log_dirs)
+        elif not is_staged(log_dirs):
+            raise CaptureError(f"cannot load {capture.path}: topic {min(existing)!r} already exists")
         await serve(admin, capture, log_dirs, topics=[each for each in capture.topics if each not in existing])
-    except (ApiError, CaptureError, CorruptionError, OSError) as error:
-        # A failure that has created no topic leaves nothing to finish. After a time-out, the topics may still come.
-        may_come = isinstance(error, ApiError) and error.code.retriable
-        if not may_come and not await topic_ids():
-            clean_up()
-        raise
+    except (ApiError, CaptureError) as error:
+        if isinstance(error, ApiError) and error.code.retriable:
+            raise  # the topics may still be created, and then need their files
+        clean_up()
+        why = error if isinstance(error, CaptureError) else f"cannot load {capture.path}: {error}"
+        raise CaptureError(
+            f"{why}. The load is given up, and rk up without --load starts the cluster. Those of the capture's topics that "
+            "exist may lack records or group offsets; to load it again, choose another --data-dir"
+        ) from error
     mark.write_text("\n".join((await topic_ids()).values()), encoding="ascii")
     clean_up()
     line(f"loaded {capture.summary} from {capture.path}")

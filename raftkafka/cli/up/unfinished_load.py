@@ -18,6 +18,11 @@ class UnfinishedLoad:
     def __init__(self, directory: Path) -> None:
         self._path = directory / "capture.loading"
 
+    @property
+    def way_out(self) -> str:
+        """The last sentence of every error that leaves the note in place."""
+        return f"To give the load up, and start with topics that may lack records or group offsets, remove {self._path}"
+
     def exists(self) -> bool:
         return self._path.exists()
 
@@ -53,5 +58,5 @@ class UnfinishedLoad:
             why = "the file has changed"
         raise StartupError(
             f"the load of {path} was interrupted, and cannot go on: {why}. Give the same capture with --load, or choose "
-            f"another --data-dir. To start with topics that may lack records, remove {self._path}"
+            f"another --data-dir. {self.way_out}"
         )
