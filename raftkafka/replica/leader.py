@@ -101,7 +101,7 @@ class LeaderState:
         self.epoch_start_offset = epoch_start_offset
         self._state = state
         self._elr_kept_in: PartitionEpoch | None = None
-        self._offer: IsrMember | None = None
+        self._offer: tuple[IsrMember, Offset] | None = None
         self._min_insync_replicas = min_insync_replicas
         self._lag_time_max_s = lag_time_max_s
         # ISR members get one lag interval to find the new leader. The progress of other replicas is unknown.
@@ -210,11 +210,11 @@ class LeaderState:
     # ISR
 
     def on_offer(self, node_id: NodeId, broker_epoch: BrokerEpoch) -> None:
-        """A follower has an imported log. While this log is empty, the next proposal hands the partition over to it.
+        """A follower has an imported log. Unless this log grows first, the next proposal hands the partition over to it.
 
-        Nothing is committed meanwhile, because the watermark waits for that follower (I5).
+        The caller knows that the import has all of this log. Nothing is committed meanwhile, because the watermark waits for that follower (I5).
         """
-        self._offer = IsrMember(node_id=node_id, broker_epoch=broker_epoch)
+        self._offer = IsrMember(node_id=node_id, broker_epoch=broker_epoch), self._state.log_end_offset
 
     def isr_proposal(self, now: float, is_eligible: Callable[[NodeId], bool]) -> tuple[IsrMember, ...] | None:
         """The ISR to propose to the controller, or None if no change is needed or a proposal is pending.
@@ -225,8 +225,10 @@ class LeaderState:
         """
         if self.proposed_isr is not None:
             return None
-        if (offer := self._offer) is not None and self._state.log_end_offset == 0 and is_eligible(offer.node_id):
-            return (offer,)
+        if self._offer is not None:
+            member, end = self._offer
+            if self._state.log_end_offset == end and is_eligible(member.node_id):
+                return (member,)
         target = [each for each in self.replicas if self._belongs(each, now, is_eligible)]
         if len(target) == len(self.isr) and set(target) == set(self.isr) and not self.must_confirm_isr:
             return None

@@ -23,13 +23,13 @@ from raftkafka.broker.logs.journal_writer import JournalWriter
 from raftkafka.broker.partitions.head_rules import may_follow
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.followed import BEYOND_END, Followed
-from raftkafka.broker.replication.imports import keeps_import
+from raftkafka.broker.replication.imports import compare_import, keeps_import
 from raftkafka.broker.replication.tails import may_differ
 from raftkafka.broker.replication.truncations import Truncations
 from raftkafka.compiled import COMPILED
 from raftkafka.model.api.fetch import START_AGAIN, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
-from raftkafka.model.ids import Offset, TimestampMs, TopicIdPartition
+from raftkafka.model.ids import NO_EPOCH, Offset, TimestampMs, TopicIdPartition
 from raftkafka.model.slices import pause, sliced
 from raftkafka.record.compiled import IS_COMPILED
 from raftkafka.record.header import HEADER_BYTES
@@ -78,11 +78,15 @@ class Answers:
             ):
                 continue
             touched[partition.topic_partition] = None
-            if wanted.current_leader_epoch != partition.appender.leader_epoch:
+            if wanted.current_leader_epoch not in (partition.appender.leader_epoch, NO_EPOCH):
                 continue
             is_refused = response.error_code or response.diverging_epoch is not None
             try:
-                if wanted.fetch_offset != partition.appender.log_end_offset:
+                if wanted.current_leader_epoch == NO_EPOCH:
+                    compare_import(followed, partition, wanted, response)
+                elif followed.uncompared and key in followed.uncompared and wanted.fetch_offset != BEYOND_END:
+                    continue
+                elif wanted.fetch_offset != partition.appender.log_end_offset:
                     if wanted.fetch_offset == BEYOND_END:
                         self._make_room(partition, response)
                     elif not is_refused and wanted.fetch_offset < partition.appender.log_end_offset:
@@ -191,7 +195,7 @@ class Answers:
         if diverging == START_AGAIN:
             cut = response.log_start_offset  # A tiered log keeps what the leader has only in the store (O4).
             if log.saved.imported_end:
-                log.saved.forget_import()  # The leader has compared the epochs, so it has had these records too.
+                log.saved.forget_import()  # The leader has had these records too.
         else:
             cut = follower.truncation_offset(
                 epochs=log.epochs, log_end_offset=log.appender.log_end_offset, diverging=diverging

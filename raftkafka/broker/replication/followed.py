@@ -84,6 +84,8 @@ class Followed:
         self._problem_keys: dict[TopicIdPartition, ProblemKey] = {}
         """The refused partitions that have an entry in the node's table of problems."""
         self.offered: set[TopicIdPartition] = set()
+        self.uncompared: dict[TopicIdPartition, Offset] = {}
+        """The imported logs that have yet to be compared with the leader's, each with the offset to ask for (`imports`)."""
         self.pausing = Pauses()
         self._rounds: Rounds[TopicIdPartition] = Rounds(now=0.0, longest_s=settings.lag_time_max_ms / 4000)
         self.rows: list[FetchPartition] = []
@@ -97,6 +99,8 @@ class Followed:
     def add(self, partition: Partition) -> None:
         self.partitions[partition.topic_partition] = partition
         self._start_afresh(partition.topic_partition)
+        if partition.appender.high_watermark < partition.log.saved.imported_end:
+            self.uncompared[partition.topic_partition] = Offset(0)
 
     def remove(self, key: TopicIdPartition) -> None:
         self.partitions.pop(key, None)
@@ -104,6 +108,7 @@ class Followed:
 
     def _start_afresh(self, key: TopicIdPartition) -> None:
         self.pausing.end(key)
+        self.uncompared.pop(key, None)
         self.end_refusals(key)
         self.touched[key] = None
 
@@ -173,6 +178,13 @@ class Followed:
             return False
         if partition.lacks_space:
             probe = replace(self._position(partition), fetch_offset=BEYOND_END, last_fetched_epoch=NO_EPOCH)
+            session.ask(key, probe)
+            self.rows.append(probe)
+            return False
+        if self.uncompared and key in self.uncompared:
+            # Without a leader epoch, the leader serves the row, but does not count it as progress.
+            position = replace(self._position(partition), current_leader_epoch=NO_EPOCH, last_fetched_epoch=NO_EPOCH)
+            probe = replace(position, fetch_offset=self.uncompared[key])
             session.ask(key, probe)
             self.rows.append(probe)
             return False

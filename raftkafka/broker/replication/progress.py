@@ -57,7 +57,7 @@ def _note(row: FetchRow, partition: Partition, request: Fetch) -> None:
     if wanted.fetch_offset > partition.appender.log_end_offset:
         if wanted.fetch_offset == BEYOND_END:
             partition.follower_starts.report(request.replica_id, wanted.log_start_offset)
-        elif wanted.max_bytes == OFFER_BYTES:
+        elif wanted.max_bytes == OFFER_BYTES and _has_only_imported(partition):
             leader.on_offer(request.replica_id, request.replica_epoch)
             partition.isr_may_change(partition)
         return
@@ -75,6 +75,12 @@ def _note(row: FetchRow, partition: Partition, request: Fetch) -> None:
         broker_epoch=request.replica_epoch,
         log_start_offset=wanted.log_start_offset,
     )
+
+
+def _has_only_imported(partition: Partition) -> bool:
+    """Whether the log is empty, or has only batches of epoch 0. A follower that offers has compared the first of those."""
+    end = partition.appender.log_end_offset
+    return not end or partition.log.epochs.epoch_at(Offset(end - 1)) <= 0 < partition.appender.leader_epoch
 
 
 def _note_catching_up(partition: Partition, wanted: FetchPartition, request: Fetch) -> bool:

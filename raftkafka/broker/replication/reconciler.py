@@ -393,6 +393,7 @@ class Reconciler:
                     await self._set_aside(key, state)
                     partition = None
                 if partition is None and (self._logs.holds(key) or self._may_create(state)):
+                    self._logs.found.check_arrivals(image)
                     self._replicas.add(await self._logs.open(key, image.topics[key.topic_id]))
             self._end_failure(key)
         except (CorruptionError, StorageError) as error:

@@ -8,6 +8,7 @@ from functools import partial
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import Offset, TimestampMs
 from raftkafka.model.slices import pause
+from raftkafka.record.header import HEADER_BYTES, BatchHeader, read_header
 from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.read import lookup, times
 from raftkafka.storage.read.planned_read import PlannedRead, ReadResult
@@ -67,6 +68,16 @@ class LogReads:
                 continue
             if result is not None and changes == self._reader.changes:
                 return result
+
+    def header_at(self, offset: Offset) -> BatchHeader | None:
+        """The header of the batch with this offset, or of the next one. It may wait for the device. Raises as `read`."""
+        if not self._state.log_start_offset <= offset < self._state.log_end_offset:
+            return None
+        segment = self._segments.covering(offset)
+        self._segments.touch(segment)
+        lookup.require_indexes(segment)
+        found = lookup.locate(segment, offset)
+        return None if found is None else read_header(segment.opened().read(found[0], HEADER_BYTES))
 
     def _check_range(self, offset: Offset, end: Offset) -> Offset:
         if not self._state.log_start_offset <= offset <= self._state.log_end_offset:

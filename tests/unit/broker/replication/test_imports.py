@@ -6,12 +6,21 @@ import pytest
 
 from raftkafka.broker.replication.followed import OFFER_BYTES
 from raftkafka.broker.replication.progress import note_progress
-from raftkafka.model.api.fetch import START_AGAIN, EpochEndOffset, Fetch, FetchPartition
+from raftkafka.model.api.fetch import (
+    START_AGAIN,
+    EpochEndOffset,
+    Fetch,
+    FetchPartition,
+    FetchPartitionResponse,
+    FetchResponse,
+)
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.ids import NO_EPOCH
+from raftkafka.record.build import encode_values
 from raftkafka.storage.saved_log import IMPORTED_SUFFIX
 from raftkafka.storage.segment.segment import file_name
 from tests.unit.broker.replication.following import EPOCH, following
-from tests.unit.broker.replication.lone_replica import LoneReplica
+from tests.unit.broker.replication.lone_replica import LoneReplica, stored_batch
 from tests.unit.replica.test_leader import everybody, ids, lead, local
 
 
@@ -47,6 +56,50 @@ async def test_an_import_that_the_leader_lacks_is_kept_and_offered(leader_end):
     assert not offers(follower)
 
 
+def asks(follower):
+    follower.followed.pausing.end(follower.key)
+    follower.followed.touched[follower.key] = None
+    follower.followed.look()
+    return follower.followed.session.rows[follower.key]
+
+
+def answer(follower, **fields):
+    response = FetchPartitionResponse(**follower.key._asdict(), **fields)
+    follower.answers.take({follower.key: asks(follower)}, FetchResponse(partitions=(response,)))
+
+
+@pytest.mark.parametrize(
+    ("leader", "goes_on"),
+    [
+        pytest.param({"high_watermark": 0}, True, id="empty"),
+        pytest.param({"records": stored_batch(0), "high_watermark": 8}, True, id="the import"),
+        pytest.param({"records": stored_batch(3), "high_watermark": 8}, True, id="only later records"),
+        pytest.param({"records": encode_values([b"own"], timestamp_ms=5), "high_watermark": 8}, False, id="its own"),
+        pytest.param({"high_watermark": 8}, False, id="no room"),
+        pytest.param({"error_code": ErrorCode.NOT_LEADER_OR_FOLLOWER}, False, id="refused"),
+    ],
+)
+async def test_an_import_counts_for_nothing_until_it_is_compared_with_the_leaders_first_batch(leader, goes_on):
+    follower = await following(watermark=0)
+    mark_imported(follower, 3)
+    follower.followed.add(follower.replica)
+    follower.take(records=stored_batch(3), high_watermark=4)  # the response to an earlier request
+    answer(follower, **leader)
+    row = asks(follower)
+    assert (row.current_leader_epoch, row.fetch_offset) == ((EPOCH, 3) if goes_on else (NO_EPOCH, 0))
+    assert follower.offsets == (0, 0, 3)
+
+
+async def test_the_comparison_begins_at_the_leaders_start():
+    follower = await following(watermark=0)
+    mark_imported(follower, 3)
+    follower.followed.add(follower.replica)
+    answer(follower, error_code=ErrorCode.OFFSET_OUT_OF_RANGE, log_start_offset=2)
+    assert asks(follower).fetch_offset == 2
+    answer(follower, records=stored_batch(2), high_watermark=3)
+    assert asks(follower).current_leader_epoch == EPOCH
+
+
 async def test_an_import_without_records_keeps_its_offsets():
     follower = await following(end=0)
     follower.take(error_code=ErrorCode.OFFSET_OUT_OF_RANGE, log_start_offset=5)
@@ -71,10 +124,17 @@ async def test_a_committed_import_yields_to_an_unclean_election():
     assert not follower.replica.disk.exists(mark)
 
 
-@pytest.mark.parametrize(("max_bytes", "proposal"), [(OFFER_BYTES, [2]), (1, None)])
-async def test_an_empty_leader_gives_way_only_to_an_offer(max_bytes, proposal):
+@pytest.mark.parametrize(
+    ("max_bytes", "copied", "written", "proposal"),
+    [(OFFER_BYTES, 0, 0, [2]), (OFFER_BYTES, 1, 0, [2]), (OFFER_BYTES, 1, 1, None), (1, 0, 0, None)],
+)
+async def test_a_leader_without_records_of_its_own_gives_way_only_to_an_offer(max_bytes, copied, written, proposal):
     replica = await LoneReplica.open()
+    for _ in range(copied):
+        replica.copy_batch()
     replica.become(leader_epoch=EPOCH)
+    for _ in range(written):
+        replica.produce(b"own")
     key = replica.topic_partition
     wanted = FetchPartition(
         **key._asdict(), current_leader_epoch=EPOCH, fetch_offset=3, last_fetched_epoch=0, max_bytes=max_bytes
