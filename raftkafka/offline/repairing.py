@@ -134,8 +134,8 @@ def _other_copies(label: str, partition: PartitionState | None, own: NodeId) -> 
         for each in others
     ]
     return (
-        f"these records may be intact elsewhere: {', and '.join(places)}. Copy such a folder to this machine, and name "
-        "it with --from"
+        f"these records may be intact elsewhere: {', and '.join(places)}. Copy such a folder to this machine, outside the log "
+        "directory, and name it with --from"
     )
 
 
