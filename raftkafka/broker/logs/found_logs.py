@@ -10,7 +10,7 @@ import logging
 from collections.abc import Callable
 
 from raftkafka.broker.logs.log_dir import OpenLogDir
-from raftkafka.broker.logs.moved_logs import NAMES_MAX, complete_copy, doubt_arrivals, follow_moves
+from raftkafka.broker.logs.moved_logs import NAMES_MAX, complete_copy, doubt_arrivals, follow_moves, open_arrivals
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.broker_lifecycle import HeldLogs
 from raftkafka.model.errors import StartupError
@@ -49,13 +49,31 @@ class FoundLogs:
         self._dir_of = dir_of
         self._new_id = new_id
         self._losses_admitted = False
-        self._clean_stops: list[bool] = []
-        """For each directory that had a state file at the start, whether it was closed cleanly. A new one has none."""
+        self._arrivals: dict[OpenLogDir, list[LogName]] = {}
+        """The logs that lack their journal if a directory has left the node."""
+        self._doubted_at_level: int | None = None
 
     def match_moved_logs(self) -> None:
         """Call once all directories are open. A log that was moved from one to another is not lost. Raises StorageError."""
-        self._clean_stops = [each.directory.was_clean for each in self._dirs if each.directory.state_file is not None]
+        # A new directory has no state file, and says nothing of the last stop.
+        clean_stops = [each.directory.was_clean for each in self._dirs if each.directory.state_file is not None]
         follow_moves(self._disk, self._dirs, self._dir_of)
+        if not any(clean_stops):
+            self._arrivals = {
+                each: open_arrivals(self._disk, each, has_crashed=bool(clean_stops)) for each in self._dirs
+            }
+
+    def check_arrivals(self, image: Image) -> None:
+        """Doubt the logs that have come without their journal, if `image` shows that a directory has left the node.
+
+        Call it before a log is opened, which may precede the registration. Raises StorageError.
+        """
+        if not any(self._arrivals.values()) or self._losses_admitted or self._doubted_at_level == image.feature_level:
+            return
+        own = image.brokers.get(self._node_id)
+        if own is not None and not set(own.directories) <= set(self.directory_ids):
+            doubt_arrivals(self._arrivals, level=image.feature_level)
+            self._doubted_at_level = image.feature_level
 
     def newer_copy(self, key: TopicIdPartition, topic: str, opened: OpenLogDir) -> OpenLogDir:
         """Choose between two copies of a log, in `opened` and in an earlier directory, and set the older one aside.
@@ -140,10 +158,7 @@ class FoundLogs:
             unknown = listed.topic_id is not None and listed.topic_id not in image.topics
             return unknown or _is_expected(image, name, listed, self._node_id)
 
-        own = image.brokers.get(self._node_id)
-        has_fewer_dirs = own is not None and not set(own.directories) <= set(self.directory_ids)
-        if has_fewer_dirs and not self._losses_admitted and not any(self._clean_stops):
-            doubt_arrivals(self._disk, self._dirs, has_crashed=bool(self._clean_stops), level=image.feature_level)
+        self.check_arrivals(image)
         for opened in [] if self._losses_admitted else self._dirs:
             if any(may_be_expected(name, listed) for name, listed in opened.lost.items()):
                 opened.directory.rename_identity(DirectoryId(self._new_id()))

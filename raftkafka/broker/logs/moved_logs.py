@@ -22,6 +22,7 @@ from raftkafka.ports.disk import Disk
 from raftkafka.storage.directory.state import LogName, LogState
 from raftkafka.storage.journal.replay import Journaled, read_journal, replay_now
 from raftkafka.storage.journal.voids import Void, add_void
+from raftkafka.storage.recovery.files import REPLAYED_FILE
 from raftkafka.storage.segment.segment import INDEX_SUFFIX, base_offsets, file_name
 
 _log = logging.getLogger("raftkafka.log")
@@ -109,20 +110,30 @@ def _replay(disk: Disk, source: OpenLogDir, path: str, left: Journaled, key: Top
     return True
 
 
-def doubt_arrivals(disk: Disk, dirs: Sequence[OpenLogDir], *, has_crashed: bool, level: int) -> None:
-    """A log directory has left the node. After a crash, its journal may have records of the logs that no directory knows.
+def open_arrivals(disk: Disk, opened: OpenLogDir, *, has_crashed: bool) -> list[LogName]:
+    """The logs that no directory knows, and that may have records in a journal. Call it before any log is opened.
 
-    If the other directories show no crash, a folder may still do so. Raises StorageError.
+    `has_crashed` is what the node's directories show. If they show no crash, a folder may still do so.
     """
-    for opened in dirs:
+    directory = opened.directory
+    return [
+        name
+        for name in opened.found_by_name
+        if _is_only_listed(opened, name)
+        and (directory.state_file is not None or name in opened.arrived)
+        and _may_need_journal(disk, directory.log_path(*name), has_crashed=has_crashed)
+    ]
+
+
+def _is_only_listed(opened: OpenLogDir, name: LogName) -> bool:
+    return opened.directory.state.logs.get(name) == LogState(opened.found_by_name[name].topic_id)
+
+
+def doubt_arrivals(arrivals: Mapping[OpenLogDir, Sequence[LogName]], *, level: int) -> None:
+    """A log directory has left the node, and its journal may have records of these `open_arrivals`. Raises StorageError."""
+    for opened, arrived in arrivals.items():
         directory = opened.directory
-        names = [
-            name
-            for name, key in opened.found_by_name.items()
-            if directory.state.logs.get(name) == LogState(key.topic_id)
-            and (directory.state_file is not None or name in opened.arrived)
-            and (has_crashed or _was_left_open(disk, directory.log_path(*name)))
-        ]
+        names = [name for name in arrived if _is_only_listed(opened, name)]
         if names:
             if directory.state_file is None and level >= LOG_STATE:
                 opened.begin_state_file_now()
@@ -135,9 +146,11 @@ def doubt_arrivals(disk: Disk, dirs: Sequence[OpenLogDir], *, has_crashed: bool,
             )
 
 
-def _was_left_open(disk: Disk, path: str) -> bool:
-    """The last segment gets its index files when the log is closed."""
+def _may_need_journal(disk: Disk, path: str, *, has_crashed: bool) -> bool:
+    """Whether the log was open at a crash, and `rk log replay` has not completed it since."""
+    names: Sequence[str] = ()
     with suppress(FileError):  # the recovery reports it
         names = disk.list_dir(path)
-        return any(file_name(last, INDEX_SUFFIX) not in names for last in base_offsets(names)[-1:])
-    return False
+    # The last segment gets its index files when the log is closed.
+    was_left_open = any(file_name(last, INDEX_SUFFIX) not in names for last in base_offsets(names)[-1:])
+    return (has_crashed or was_left_open) and REPLAYED_FILE not in names

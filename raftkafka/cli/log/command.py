@@ -111,10 +111,13 @@ def replay(directory: str) -> int:
     import asyncio
 
     from raftkafka.cli.output import line, say
-    from raftkafka.offline.replaying import replay_journal
+    from raftkafka.model.listing import some
+    from raftkafka.offline.replaying import mark_replayed, replay_journal
 
     warn_if_root([directory])
     replayed = asyncio.run(replay_journal(directory))
+    if unmarked := mark_replayed(directory):
+        say(f"{some(unmarked, 20)} in {directory} cannot be marked as replayed, and may count as damaged after a move")
     if replayed is None:
         line(f"{directory}: there is no write journal to replay")
         return 0

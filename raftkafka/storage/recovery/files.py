@@ -29,6 +29,8 @@ from raftkafka.storage.segment.segment import (
 )
 
 REPLACED_BY_STATE: Final = (EPOCHS_FILE, EPOCHS_FILE + NEXT_SUFFIX, VOIDS_FILE)
+REPLAYED_FILE: Final = "journal-replayed.tmp"
+"""Left by `rk log replay`: no journal has records of this log. Every release removes a `.tmp` file when it opens the log."""
 
 
 def find_segments(disk: Disk, directory: str, names: Sequence[str], config: LogConfig, *, clean: bool) -> list[Segment]:

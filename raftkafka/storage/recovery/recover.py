@@ -139,6 +139,10 @@ class _Recovery:
         found, segments = self.found, self.found.segments
         swaps_are_sound = await self._finish_swaps()
         await self._run(partial(self._load_listing, now_ms))
+        if files.REPLAYED_FILE in self._names:
+            await self._disk.sync_names(
+                self._directory
+            )  # a power loss must not bring it back once a journal has records
         if not segments:
             self._begin_empty()
             self._check_end()

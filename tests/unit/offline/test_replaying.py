@@ -5,21 +5,26 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.disk.os_file import InPlaceFile
 from raftkafka.cli.main import main
 from raftkafka.cli.scripts import dump_log
 from raftkafka.cli.scripts.options import parse
 from raftkafka.model.errors import DiskFullError, StartupError
-from raftkafka.model.ids import TopicId
+from raftkafka.model.ids import Offset, TopicId
 from raftkafka.model.settings.values import Settings
 from raftkafka.offline import journal_gaps
 from raftkafka.offline.adopting import adopt
+from raftkafka.offline.replaying import mark_replayed
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import stamp
+from raftkafka.storage.directory.log_directory import LogDirectory
+from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.directory.topic_ids import encode_topic_id
 from raftkafka.storage.journal.layout import COMMIT, ENTRY, PAGE_BYTES, Head, commit_header, encode_head
 
@@ -70,6 +75,10 @@ class Killed:
     @property
     def admits_loss(self) -> bool:
         return "unsynced=true" in (self.path / "meta.properties").read_text()
+
+    @property
+    def is_marked(self) -> bool:
+        return (self.log / "journal-replayed.tmp").exists()  # earlier releases remove it only with this suffix
 
     def replay(self) -> int:
         return main(["log", "replay", str(self.path)])
@@ -154,6 +163,61 @@ def test_a_loss_is_reported_and_recorded(killed, capsys, damaged):
     assert killed.replay() == 1
     assert "records may be missing" in capsys.readouterr().err
     assert (killed.journal.exists(), killed.admits_loss) == (False, True)
+
+
+@pytest.mark.parametrize("has_journal", [True, False])
+def test_a_replay_marks_the_folders(killed, capsys, has_journal):
+    if not has_journal:
+        killed.journal.unlink()
+    assert (killed.replay(), killed.is_marked, capsys.readouterr().err) == (0, True, "")
+
+
+@pytest.mark.parametrize("damaged", ["journal", "segment"])
+def test_no_folder_is_marked_after_a_loss_even_by_a_second_replay(killed, capsys, damaged):
+    killed.damage_journal() if damaged == "journal" else os.truncate(killed.segment, 0)
+    for code in (1, 0):
+        assert (killed.replay(), killed.is_marked) == (code, False)
+        assert "cannot be marked" in capsys.readouterr().err
+
+
+def test_a_damaged_journal_of_an_earlier_crash_does_not_prevent_the_mark(killed):
+    (killed.path / "write-journal.0-damaged").touch()
+    assert (killed.replay(), killed.is_marked) == (0, True)
+
+
+def test_no_folder_is_marked_beside_a_journal(killed):
+    assert (mark_replayed(str(killed.path)), killed.is_marked) == (["t-0"], False)
+
+
+@pytest.mark.parametrize(
+    ("listed", "is_marked"),
+    [
+        pytest.param(LogState(TOPIC_ID, durable_end=Offset(1)), True, id="has run here"),
+        pytest.param(None, False, id="moved here"),
+        pytest.param(LogState(TOPIC_ID), False, id="moved here before a failed start"),
+        pytest.param(LogState(TopicId(bytes(range(16))), durable_end=Offset(1)), False, id="another topic"),
+        pytest.param(LogState(TOPIC_ID, durable_end=Offset(1), doubt="damage"), False, id="in doubt"),
+    ],
+)
+def test_only_a_sound_log_of_this_directory_is_marked(killed, listed, is_marked):
+    killed.journal.unlink()
+    owner = {"cluster_id": "c", "broker_id": 4, "new_directory_id": bytes(16)}
+    with closing(OsDisk(threads=1)) as disk, closing(LogDirectory.open(disk, str(killed.path), **owner)) as directory:
+        directory.begin_state_file(None)
+        directory.state.remove(("t", 0)) if listed is None else directory.state.set(("t", 0), listed)
+        directory.state.sync_now()
+    assert (killed.replay(), killed.is_marked) == (0, is_marked)
+
+
+def test_a_folder_that_cannot_be_marked_is_named(killed, capsys, monkeypatch):
+    def open_existing(disk, path, open_any=OsDisk.open, **how):
+        if path.endswith(".tmp"):
+            raise DiskFullError("no space left on device")
+        return open_any(disk, path, **how)
+
+    monkeypatch.setattr(OsDisk, "open", open_existing)
+    assert (killed.replay(), killed.is_marked, killed.segment.read_bytes()) == (0, False, WHOLE)
+    assert f"t-0 in {killed.path} cannot be marked" in capsys.readouterr().err
 
 
 # The tools that only read

@@ -10,9 +10,11 @@ import pytest
 from raftkafka.model.errors import CorruptionError, DiskFullError, StartupError
 from raftkafka.model.features import LOG_STATE
 from raftkafka.storage.journal.layout import JOURNAL_FILE, PAGE_BYTES
+from raftkafka.storage.journal.replay import read_journal, replay_now
+from raftkafka.storage.recovery.files import REPLAYED_FILE
 from raftkafka.storage.segment.segment import file_name
 from tests.unit.broker.logs.journaled_node import in_both_forms
-from tests.unit.broker.logs.restarted import Restarted, image, topic
+from tests.unit.broker.logs.restarted import Restarted, image, key, topic
 
 FULL = DiskFullError("no space left")
 
@@ -243,3 +245,52 @@ async def test_the_records_of_a_missing_log_that_the_cluster_gives_up_are_droppe
     await node.stop()
     assert f"/a/{JOURNAL_FILE} has records of x-0" in caplog.text
     assert node.start().previous_broker_epoch == 7
+
+
+async def replayed():
+    """A crashed node after `rk log replay /a`, as far as the folder shows it."""
+    node = await crashed("/a", "/b")
+    pieces = read_journal(node.disk, "/a", {key("x"): "/a/x-0"}).pieces[key("x")]
+    replay_now(node.disk, "/a/x-0", pieces)
+    node.disk.write_atomic(f"/a/x-0/{REPLAYED_FILE}", b"")
+    return node
+
+
+@pytest.mark.parametrize("paths", [("/b",), ("/b", "/new"), ("/new",)])
+async def test_a_replayed_log_may_leave_its_directory_behind(paths):
+    node = await replayed()
+    move(node, "/a", paths[-1])
+    for _ in range(2):  # the first start ends before it opens the log
+        node.start(*paths).admit_losses(node.registered)
+        assert node.logs.found.were_synced
+    assert await sound_end(node) == 3
+
+
+async def test_the_mark_of_a_replay_is_durably_removed_before_the_log_is_used():
+    node = await replayed()
+    node.start("/a", "/b")
+    await node.open("x")
+    lose_power(node)
+    move(node, "/a", "/b")
+    node.start("/b").admit_losses(node.registered)
+    with pytest.raises(CorruptionError, match="Add that directory again"):
+        await node.open("x")
+
+
+async def test_a_replayed_log_is_not_doubted_while_it_is_being_opened():
+    node = await replayed()
+    move(node, "/a", "/b")
+    found = node.start("/b")
+    node.disk.remove(f"/b/x-0/{REPLAYED_FILE}")  # the first step of its recovery
+    found.admit_losses(node.registered)
+    assert await sound_end(node) == 3
+
+
+async def test_a_log_is_doubted_once_the_image_has_the_level_that_can_record_it():
+    node = await crashed()
+    move(node, "/a", "/new")
+    found = node.start("/new")
+    for level in (LOG_STATE - 1, LOG_STATE):
+        found.check_arrivals(replace(node.registered, feature_level=level))
+    with pytest.raises(CorruptionError, match="Add that directory again"):
+        await node.open("x")

@@ -22,6 +22,7 @@ class SlowLogs:
 
     def __init__(self, logs) -> None:
         self._logs = logs
+        self.found = logs.found
         self.gate = asyncio.Event()
         self.gate.set()
         self.opening: list[str] = []
@@ -488,3 +489,12 @@ async def test_a_log_that_cannot_be_opened_is_a_problem_until_its_topic_is_delet
     world.delete(key)
     await asyncio.sleep(60)
     assert node_problems().current() == []
+
+
+async def test_a_log_is_checked_for_a_missing_journal_before_it_is_opened(world, logs, monkeypatch):
+    opened_before = []
+    monkeypatch.setattr(logs.found, "check_arrivals", lambda _: opened_before.append(list(logs.opening)))
+    key = world.create("mine", 1)
+    world.run()
+    await world.until(lambda: world.replicas.get(key))
+    assert opened_before == [[]]
