@@ -208,6 +208,10 @@ class LogDirs:
 
     # The interface that the reconciler uses
 
+    def check_arrivals(self, image: Image) -> None:
+        """Call it before `open`. See `FoundLogs.check_arrivals`."""
+        self.found.check_arrivals(image)
+
     async def open(self, key: TopicIdPartition, topic: Topic) -> Partition:
         """The replica of a partition, with its log open. See `LogOpener.open`."""
         if not self.holds(key):

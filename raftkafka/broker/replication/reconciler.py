@@ -56,6 +56,8 @@ class OpensPartitions(Protocol):
 
     def holds(self, key: TopicIdPartition) -> bool: ...
 
+    def check_arrivals(self, image: Image) -> None: ...
+
     async def open(self, key: TopicIdPartition, topic: Topic) -> Partition: ...
 
     def configure(self, partition: Partition, topic: Topic) -> None: ...
@@ -393,7 +395,7 @@ class Reconciler:
                     await self._set_aside(key, state)
                     partition = None
                 if partition is None and (self._logs.holds(key) or self._may_create(state)):
-                    self._logs.found.check_arrivals(image)
+                    self._logs.check_arrivals(image)
                     self._replicas.add(await self._logs.open(key, image.topics[key.topic_id]))
             self._end_failure(key)
         except (CorruptionError, StorageError) as error:

@@ -22,7 +22,6 @@ class SlowLogs:
 
     def __init__(self, logs) -> None:
         self._logs = logs
-        self.found = logs.found
         self.gate = asyncio.Event()
         self.gate.set()
         self.opening: list[str] = []
@@ -31,6 +30,9 @@ class SlowLogs:
 
     def holds(self, key):
         return self.holds_all or self._logs.holds(key)
+
+    def check_arrivals(self, image):
+        self._logs.check_arrivals(image)
 
     async def open(self, key, topic):
         self.opening.append(topic.name)
@@ -493,7 +495,7 @@ async def test_a_log_that_cannot_be_opened_is_a_problem_until_its_topic_is_delet
 
 async def test_a_log_is_checked_for_a_missing_journal_before_it_is_opened(world, logs, monkeypatch):
     opened_before = []
-    monkeypatch.setattr(logs.found, "check_arrivals", lambda _: opened_before.append(list(logs.opening)))
+    monkeypatch.setattr(world.logs.found, "check_arrivals", lambda _: opened_before.append(list(logs.opening)))
     key = world.create("mine", 1)
     world.run()
     await world.until(lambda: world.replicas.get(key))
