@@ -119,7 +119,7 @@ class LogDirectory:
             stack.callback(lock.release)
             if disk.exists(f"{path}/{IMPORTING_FILE}"):
                 raise StartupError(
-                    f"rk log adopt was interrupted in {path}, so some partitions may lack their records: run it again. To "
+                    f"rk log adopt was interrupted, so some partitions in {path} may lack their records: run it again. To "
                     f"start without them, remove {path}/{IMPORTING_FILE}"
                 )
             own = DirectoryIdentity(cluster_id=cluster_id, broker_id=broker_id, directory_id=new_directory_id)
