@@ -315,11 +315,12 @@ async def test_a_tiered_log_drops_a_tail_that_its_leader_cannot_vouch_for(world,
     ids=["local", "tiered", "tiered and purged"],
 )
 @pytest.mark.parametrize(
-    ("isr", "next_epoch", "is_kept"), [((2, 1), 2, True), ((2,), 0, True), ((2,), 2, False), ((2,), None, False)]
+    ("isr", "next_epoch", "is_kept"), [((2, 1), 2, True), ((2,), 0, False), ((2,), 2, False), ((2,), None, False)]
 )
 async def test_an_open_transaction_that_its_leader_cannot_vouch_for_is_dropped(
     world, leader, orders, head, isr, next_epoch, is_kept
 ):
+    """A common epoch shows that the logs agree, but not that the leader still has the marker."""
     topic_id, batch = orders.topic_partition.topic_id, encode_values([b"x"], timestamp_ms=1)
     batch[22] |= TRANSACTIONAL
     set_producer(batch, 0, producer_id=7, producer_epoch=0, base_sequence=0)
