@@ -112,17 +112,17 @@ class MixedCluster(Cluster):
     def with_file(self, name: str) -> list[int]:
         return [each for each in self.node_ids if (self.place(each).directory / name).exists()]
 
-    async def refuses_old_release(self, node_id: int) -> None:
+    async def refuses_old_release(self, node_id: int, old_level: int) -> None:
         """Start the node with the release after the feature level was raised, then with the present code again."""
         await self.stop(node_id)
         with self.keeps_logs(node_id):
             self.old.add(node_id)
             self.start(node_id)
             assert await self.exit_code(node_id) != 0
-            # A directory with a state file is refused before the node learns the level.
+            # A release from before the state file refuses such a directory before it learns the level.
             reason = (
                 "meta.properties is damaged or of another version"
-                if node_id in self.with_file(STATE_FILE)
+                if node_id in self.with_file(STATE_FILE) and old_level < LOG_STATE
                 else "feature level"
             )
             assert reason in self.last_words(node_id)
@@ -306,7 +306,7 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(
         if commit == FIRST_RELEASE:
             await check_consumer_groups_wait_for_their_level(mixed, new)
             await check_share_groups_wait_for_their_level(mixed)
-            await mixed.refuses_old_release(3)
+            await mixed.refuses_old_release(3, LEVELS[commit])
             await check_links_wait_for_their_level(mixed)
             topics += ["dlq.queue", "moved"]
             await asyncio.gather(first.more(), second.more())
@@ -317,7 +317,7 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(
         if LEVELS[commit] < SUPPORTED.highest:
             await run(f"rk cluster upgrade {SUPPORTED.highest} S", mixed)
             await asyncio.gather(first.more(), second.more())
-            await mixed.refuses_old_release(3)
+            await mixed.refuses_old_release(3, LEVELS[commit])
         await asyncio.gather(first.more(), second.more())
         await asyncio.gather(first.end(), second.end())
 
