@@ -72,3 +72,23 @@ async def test_no_table_is_cut_off(visitor: Visitor, pattern: str) -> None:
     await visitor.page.get_by_role("gridcell", name=voters).scroll_into_view_if_needed()
     await visitor.screenshot("broker")
     await visitor.page.unroute_all(behavior="ignoreErrors")
+
+
+_SQUEEZED: Final = """
+async () => {
+  const { Table } = await import("/js/components/table.js");
+  const columns = ["name", "why"].map((name) => ({ name, title: name, width: "minmax(40px, 1fr)", show: (row) => row[name] }));
+  const table = new Table({ label: "squeezed", columns, key: (row) => row.name });
+  table.element.style.setProperty("width", "500px");
+  document.querySelector("main").replaceChildren(table.element);
+  await new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)));
+  table.setRows([{ name: "__consumer_offsets", why: "broker 2 began a controlled shutdown and handed over" }]);
+}
+"""
+
+
+@pytest.mark.long
+async def test_a_column_that_widens_cuts_off_no_other(visitor: Visitor) -> None:
+    await visitor.open("/brokers")
+    await visitor.page.get_by_role("gridcell").first.wait_for()
+    assert await visitor.page.evaluate(f"async () => {{ await ({_SQUEEZED})(); return ({_FAULTS})(); }}") == []

@@ -69,7 +69,7 @@ export class Table {
   }
 
   /** Widens columns with clipped content. They never shrink, so that scrolling does not shift them. */
-  #fit() {
+  #fit(passes = this.columns.length) {
     if (!this.element.clientWidth) return;
     const rows = [this.head, ...this.body.children];
     const first = this.selects ? 1 : 0;
@@ -81,7 +81,9 @@ export class Table {
       this.fitted.set(name, needed);
       wider = true;
     });
-    if (wider) this.#layOut();
+    if (!wider) return;
+    this.#layOut();
+    if (passes > 1) this.#fit(passes - 1); // the other columns may have lost room that they needed
   }
 
   #layOut() {
