@@ -74,8 +74,9 @@ class Audit:
         """With `clean_before_ms`, compaction and retention have had enough time for all older batches."""
         site, model = self._site, self._site.model
         for topic in sorted(site.world.newest_image.topic_ids):
-            start, first = await self._start(topic), None
+            leader_start, first = await self._start(topic), None
             for node in site.present:
+                start = await self._start_on(node, topic, leader_start) if topic in RETENTION_MS else leader_start
                 where, now_ms, end = f"{topic} on {node.host}", site.calendar.now_ms(), site.end(topic)
                 committed, stored = await self.read(node, topic, start), _on_disk(node, topic)
                 self.report(f"{where}, as served", checks.whole_markers(committed))
@@ -108,6 +109,21 @@ class Audit:
             ).offset
 
         return await site.insist(f"looking up the start of {topic}", ask)
+
+    async def _start_on(self, node: SimNode, topic: str, leader_start: int) -> int:
+        """A follower may apply the retention before its leader does. The model still tells if that was too early."""
+        site = self._site
+        place = FetchPartition(topic_id=site.topic(topic).topic_id, partition=0, fetch_offset=leader_start)
+        request = Fetch(partitions=(place,), rack_id=node.settings.rack, max_wait_ms=0)
+
+        async def ask() -> int:
+            row = (await site.links.ask(node.node_id, request)).partitions[0]
+            if row.error_code is ErrorCode.OFFSET_OUT_OF_RANGE and row.log_start_offset > leader_start:
+                return row.log_start_offset
+            checked(row)
+            return leader_start
+
+        return await site.insist(f"looking up the start of {topic} on {node.host}", ask)
 
     async def read(self, node: SimNode, topic: str, offset: int) -> list[Batch]:
         """Read what is committed in a replica. With Kafka's protocol, the reader itself drops aborted records."""
