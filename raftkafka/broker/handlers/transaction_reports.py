@@ -29,7 +29,8 @@ class TransactionReports:
     def list_transactions(self, context: RequestContext, request: api.ListTransactions) -> api.ListTransactionsResponse:
         shards = list(self._transactions)
         unopened = len(shards) < self._transactions.topic.count_led_by(self._node_id)
-        if unopened or any(not shard.is_loaded for shard in shards):
+        # Without its lease, a coordinator cannot tell whether its transactions are current.
+        if unopened or any(not (shard.is_loaded and shard.log.is_led) for shard in shards):
             return api.ListTransactionsResponse(error_code=ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         unknown = tuple([each for each in request.state_filters if each not in _STATES])
         states = {_STATES[each] for each in request.state_filters if each in _STATES}
@@ -44,7 +45,7 @@ class TransactionReports:
                 and (request.duration_filter_ms < 0 or open_ms > request.duration_filter_ms)
             )
 
-        known = [each for shard in shards if shard.log.is_led for each in shard]
+        known = [each for shard in shards for each in shard]
         return api.ListTransactionsResponse(
             error_code=self._transactions.topic.listing_code(context),
             unknown_state_filters=unknown,

@@ -18,6 +18,7 @@ from raftkafka.model.api.transactions import (
     AddPartitionsToTxn,
     DescribeTransactions,
     EndTxn,
+    ListTransactions,
     MarkedPartition,
     TxnMarker,
     WriteTxnMarkers,
@@ -276,3 +277,11 @@ async def test_a_description_does_not_grow_with_how_often_a_transaction_is_named
     reports = TransactionReports(node_id=1, transactions=shop.world.transactions, clock=shop.world.clock)
     answer = reports.describe(None, DescribeTransactions(transactional_ids=("shop",) * 3))
     assert [each.error_code for each in answer.transactions] == [E.NONE, E.NONE, E.MESSAGE_TOO_LARGE]
+
+
+async def test_a_coordinator_without_its_lease_does_not_claim_to_have_no_transactions(shop):
+    reports = TransactionReports(node_id=1, transactions=shop.world.transactions, clock=shop.world.clock)
+    context = RequestContext(listener="PLAINTEXT", client_address="test")
+    assert len(reports.list_transactions(context, ListTransactions()).transactions) == 1
+    shop.world.lease = False
+    assert reports.list_transactions(context, ListTransactions()).error_code is E.COORDINATOR_LOAD_IN_PROGRESS
