@@ -243,7 +243,7 @@ async def test_a_timeout_does_not_abort_what_was_committed_meanwhile(shop, monke
 
 
 async def test_replicas_forget_ended_transactions(shop):
-    decided = shop.orders.log.producers._decided
+    decided = shop.orders.log.producers.decided
     for _ in range(5):
         await shop.write()
         await shop.end()

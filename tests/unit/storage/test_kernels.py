@@ -137,7 +137,14 @@ def state(log):
     active = log._segments.active
     return (
         (log.log_end_offset, log.epochs.entries(), log._segments.sparse, log.aborted.between(0, 1 << 62)),
-        (table.end, [*table.packed.items()], [*table.undo], table.until_checkpoint, table._checkpoints, table._open),
+        (
+            table.end,
+            [*table.packed.items()],
+            [*table.undo],
+            table.until_checkpoint,
+            table._checkpoints,
+            table.undecided,
+        ),
         (segments, active.opened().read(0, active.size)),
     )
 
