@@ -5,6 +5,7 @@
  */
 
 #include "_frame.h"
+#include "_spans.h"
 #include "_storing.h"
 
 #define ROW_COST (16 << 10) /* a row takes about as long as so many bytes */
@@ -35,25 +36,13 @@ static PyObject *view_of(const Frame *frame, Span span)
 
 /* ---- Before the writes. False without an exception leaves the frame to the dispatch. ---- */
 
-/* NULL without an exception if the bytes are no UTF-8. */
-static PyObject *text_of(Span span)
-{
-    PyObject *text = PyUnicode_DecodeUTF8((const char *)span.start, span.size, NULL);
-
-    if (text == NULL && PyErr_ExceptionMatches(PyExc_UnicodeDecodeError))
-        PyErr_Clear();
-    return text;
-}
-
 static int is_of_client(const Frame *frame, PyObject *client_id)
 {
-    Span sent = frame->plain.head.client_id, name = frame->plain.head.transactional_id;
-    Py_ssize_t size;
-    const char *known = PyUnicode_AsUTF8AndSize(client_id, &size);
+    Span name = frame->plain.head.transactional_id;
     PyObject *answer;
     int may_continue;
 
-    if (known == NULL || size != sent.size || (size > 0 && memcmp(known, sent.start, (size_t)size) != 0))
+    if (!is_text(frame->plain.head.client_id, client_id))
         return 0;
     if (name.start == NULL)
         return 1;
@@ -95,7 +84,7 @@ static int find_rows(Frame *frame)
             return 0;
         PyObject *targets = call_with(
             frame->hooks[HOOK_WRITABLE],
-            cursor.version >= BY_ID ? PyBytes_FromStringAndSize((const char *)name.start, name.size) : text_of(name));
+            topic_of(&cursor, name));
         while (rows > 0 && targets != NULL && PyDict_Check(targets) && find_row(frame, &cursor, targets))
             rows--;
         Py_XDECREF(targets);
@@ -234,7 +223,7 @@ static PyObject *append_rows(Frame *frame, uint8_t *response)
 
     for (int64_t topics = head->topics; topics > 0; topics--) {
         read_topic(cursor, &key, &name, &rows);
-        to = put_topic_head(to, version, key, rows);
+        to = put_topic_head(to, cursor->is_flexible, key, rows);
         for (; rows > 0; rows--, row++) {
             const AppendState *state = row->state;
             Py_ssize_t position = to - response;
@@ -246,7 +235,7 @@ static PyObject *append_rows(Frame *frame, uint8_t *response)
                 return NULL;
         }
         read_no_tags(cursor);
-        to = put_no_tags(to, version);
+        to = put_no_tags(to, cursor->is_flexible);
     }
     to = head->acks == 0 ? response : put_end(response, to, version);
     return Py_BuildValue("ny#nnN", (Py_ssize_t)(cursor->end - frame->start), response, (Py_ssize_t)(to - response),

@@ -59,13 +59,13 @@ static void answer_plain(Cursor cursor)
     REQUIRE(plain.rows > 0 && plain.rows < PLAIN_ELEMENTS_MAX);
     for (; plain.head.topics > 0; plain.head.topics--) {
         REQUIRE(read_topic(&cursor, &key, &name, &rows));
-        to = put_topic_head(to, cursor.version, key, rows);
+        to = put_topic_head(to, cursor.is_flexible, key, rows);
         for (; rows > 0; rows--, plain.rows--) {
             REQUIRE(read_row(&cursor, &index, &records));
             to = put_success(to, cursor.version, index, INT64_MAX, -1, 0);
         }
         REQUIRE(read_no_tags(&cursor));
-        to = put_no_tags(to, cursor.version);
+        to = put_no_tags(to, cursor.is_flexible);
     }
     REQUIRE(plain.rows == 0 && put_end(start, to, cursor.version) <= start + plain.response_bytes);
     free(start);
