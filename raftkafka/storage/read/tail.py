@@ -1,0 +1,92 @@
+"""Reads the newest batches of a log from the page cache, for plain fetches. `compiled/append/_tail.h` is the twin.
+
+Layer 2. It uses only the append state and keeps nothing, so a truncation or a roll has nothing to invalidate.
+Invariant (I15): every batch that it returns is verified in this very call. It never reports damage: in any doubt it
+returns None, and the general read decides.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable
+from struct import Struct
+from typing import Final
+
+from raftkafka.compiled import COMPILED
+from raftkafka.ports.disk import Bytes
+from raftkafka.replica.append_state import IS_COMPILED, AppendState, SegmentEnd
+from raftkafka.storage.batches import walk
+from raftkafka.storage.read.runs import sound_run_in_python
+
+if IS_COMPILED:
+    from raftkafka.compiled.append._append import read_tail
+
+SKIPPED_MAX_BYTES: Final = 72 << 10
+"""How much a read may take in besides its records. It begins at an indexed batch, which is usually an earlier one."""
+
+ReadTail = Callable[[AppendState, int, int, int], bytes | None]
+
+_ENTRY: Final = Struct(">II")
+_RULES: Final = Struct("=4q").pack
+
+
+def tail_reader() -> ReadTail:
+    return read_tail if IS_COMPILED and COMPILED.get() else read_tail_in_python
+
+
+def read_tail_in_python(state: AppendState, offset: int, end: int, max_bytes: int, /) -> bytes | None:
+    """All batches from the one with `offset` up to `end`.
+
+    None unless they are cached, fit into `max_bytes`, and are in the active segment and its latest epoch. They must also
+    have records and no gaps.
+
+    Raises:
+        StorageError: the read has failed.
+    """
+    segment = state.segment
+    # Only the active segment has room, and a truncation ends it.
+    if segment.room_size <= 0 or state.corruption is not None or segment.file is None:
+        return None
+    if (
+        segment.offset_entries is None
+        or max_bytes <= 0
+        or not segment.base_offset <= offset < end <= segment.next_offset
+    ):
+        return None
+    start, stop, indexed = _window_of(segment, segment.offset_entries, offset, end)
+    if not 0 < stop - start <= max_bytes + SKIPPED_MAX_BYTES:
+        return None
+    chunk = segment.file.read_cached(start, stop - start)
+    if chunk is None or (found := _first_in(chunk, indexed, segment.base_offset, offset)) is None:
+        return None
+    position, base_offset = found
+    records = memoryview(chunk)[position : position + max_bytes]
+    size, _, next_offset, _, empty = sound_run_in_python(records, _RULES(base_offset, end, 0, segment.room_epoch))
+    return bytes(records[:size]) if size and next_offset == end and not empty else None
+
+
+def _window_of(segment: SegmentEnd, entries: bytearray, offset: int, end: int) -> tuple[int, int, int]:
+    """The positions between which the batches lie, and the last offset of the batch at the first position, or -1."""
+    places = range(0, len(entries), _ENTRY.size)
+
+    def last_offset(place: int) -> int:
+        return segment.base_offset + int.from_bytes(entries[place : place + 4])
+
+    first = bisect_left(places, offset + 1, key=last_offset) - 1
+    following = bisect_left(places, end, first + 1, key=last_offset)
+    stop = _ENTRY.unpack_from(entries, places[following])[1] if following < len(places) else segment.size
+    if first < 0:
+        return 0, stop, -1
+    return _ENTRY.unpack_from(entries, places[first])[1], stop, last_offset(places[first])
+
+
+def _first_in(chunk: Bytes, indexed: int, expected: int, offset: int) -> tuple[int, int] | None:
+    """The position and the base offset of the batch with `offset`, if the batches up to it continue the index entry."""
+    for batch in walk(chunk):
+        is_indexed = not batch.position and indexed >= 0
+        if batch.last_offset != indexed if is_indexed else batch.base_offset != expected:
+            break
+        if batch.last_offset >= offset:
+            return batch.position, batch.base_offset
+        expected = batch.last_offset + 1
+    return None
