@@ -22,6 +22,9 @@ class Rounds(Generic[_T]):
         self._longest_s = longest_s
         self._left: list[_T] = []
 
+    def is_due(self, now: float) -> bool:
+        return now - self._stepped_at >= STEP_S
+
     def due(self, items: Collection[_T], now: float) -> Sequence[_T]:
         """The items to check now. Some of them may have left the collection."""
         elapsed_s = now - self._stepped_at

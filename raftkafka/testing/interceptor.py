@@ -11,13 +11,14 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
-from raftkafka.broker.requests.plain_writes import FailedRows
+from raftkafka.broker.requests.plain_requests import FailedRows, Served
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.listeners.clients.context import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
+from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.groups import FindCoordinator
 from raftkafka.model.api.partitions import CreatePartitions
 from raftkafka.model.api.produce import ProduceResponse
@@ -63,8 +64,16 @@ class NodeInterceptor:
     def closed(self, context: RequestContext, reason: str) -> None:
         self.narrator.closed(context, reason)
 
-    def needs_dispatch(self, context: RequestContext) -> bool:
-        return self._injection.must_see_writes(context)
+    def needs_dispatch(self, context: RequestContext, api: type[Request]) -> bool:
+        return not _is_own(context) and self._injection.must_see(context, api)
+
+    def fetched(self, context: RequestContext, in_session: Fetch | None, served: Served) -> None:
+        if _is_own(context):
+            return
+        if in_session is not None:
+            self._injection.note(in_session, FetchResponse(session_id=in_session.session_id, partitions=()))
+        if served:
+            self.narrator.read(context, [partition.topic_partition for partition, _ in served])
 
     def appended(self, context: RequestContext, frame: bytes) -> Callable[[FailedRows], None]:
         [incoming], _, _ = KafkaSession(request_max_bytes=len(frame), names=self._store).receive(memoryview(frame))

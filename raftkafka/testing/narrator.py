@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from raftkafka.broker.requests.services import Services
@@ -85,12 +85,19 @@ class Narrator:
             self.shares.delivered(_client(context), request, response)
         if errors:
             return
-        if isinstance(request, _Heartbeat) and isinstance(response, _HeartbeatResponse):
+        if isinstance(response, FetchResponse):
+            if rows := [each for each in response.partitions if len(each.records)]:
+                self.read(context, rows)
+        elif isinstance(request, _Heartbeat) and isinstance(response, _HeartbeatResponse):
             for action in self._steps(self._last_said.setdefault(context.client_address, {}), request, response):
                 self._story.tell(_client(context), action)
         else:
             for action, detail in self._actions(request, response):
                 self._story.tell(_client(context), action, detail)
+
+    def read(self, context: RequestContext, rows: Sequence[object]) -> None:
+        """A client has got records. Each row has a `topic_id`."""
+        self._story.tell(_client(context), f"reads from {self._topics(rows)}", "")
 
     def tell_rebalances(self) -> None:
         """Copy the causes of rebalances from the groups' histories: no request shows that a session has expired."""
@@ -122,8 +129,6 @@ class Narrator:
         match request, response:
             case Produce() as produce, _:
                 yield f"writes to {self._topics(produce.partitions)}", ""
-            case _, FetchResponse(partitions=rows) if any(len(each.records) for each in rows):
-                yield f"reads from {self._topics([each for each in rows if len(each.records)])}", ""
             case ListOffsets(partitions=[first, *_]) as lookup, _:
                 yield f"looks up {_ENDS.get(first.timestamp, 'a timestamp')} of {self._topics(lookup.partitions)}", ""
             case JoinGroup() as join, JoinGroupResponse() as joined:

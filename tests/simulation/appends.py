@@ -68,7 +68,7 @@ def compiled_writer() -> str | None:
     while frame is not None and not frame.f_globals["__name__"].startswith("raftkafka."):
         frame = frame.f_back
     name = "" if frame is None else frame.f_code.co_qualname
-    return name if name.startswith(("CompiledAppender.", "ProduceShortcut.")) else None
+    return name if name.startswith(("CompiledAppender.", "ProduceTaker.")) else None
 
 
 @dataclass

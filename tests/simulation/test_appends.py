@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from raftkafka.client import Producer
-from raftkafka.listeners.clients import produce_shortcut
+from raftkafka.listeners.clients.plain import produce as plain_produce
 from raftkafka.model.settings.values import FlushPolicy, LogSettings
 from raftkafka.storage.append import compiled_appender
 from tests.simulation import kafka_protocol
@@ -16,7 +16,7 @@ from tests.simulation.appends import both_ways, compiled_writer, in_python
 from tests.simulation.disk import SimFile
 from tests.simulation.world import World
 
-pytestmark = pytest.mark.skipif(not produce_shortcut.is_available(), reason="no compiler was there")
+pytestmark = pytest.mark.skipif(not plain_produce.is_available(), reason="no compiler was there")
 
 
 @dataclass
@@ -55,7 +55,7 @@ def simulate(nodes=1, policy=FlushPolicy.OS):
 def test_every_compiled_way_is_taken_and_agrees_with_python(nodes, policy):
     outcome = both_ways(partial(simulate, nodes, policy))
     assert outcome.violations == []
-    callers = ["ProduceShortcut.take", "CompiledAppender.append_produced"]
+    callers = ["ProduceTaker.take", "CompiledAppender.append_produced"]
     callers += ["CompiledAppender.append_fetched"] * (nodes > 1)
     assert set(outcome.actions) == {f"compiled writes from {each}" for each in callers}
 
@@ -71,14 +71,14 @@ def test_one_wrong_stored_byte_is_noticed(monkeypatch):
 
 
 def test_one_wrong_byte_of_a_response_is_noticed(monkeypatch):
-    take = produce_shortcut.ProduceShortcut.take
+    take = plain_produce.ProduceTaker.take
 
     def wrongly(*arguments):
         consumed, content = take(*arguments)
         # The last byte of the log start offset, which the client ignores.
         return (consumed, content and content[:-10] + b"\x01" + content[-9:])
 
-    monkeypatch.setattr(produce_shortcut.ProduceShortcut, "take", wrongly)
+    monkeypatch.setattr(plain_produce.ProduceTaker, "take", wrongly)
     [violation] = both_ways(simulate).violations
     assert "the hashes differ" in violation
 

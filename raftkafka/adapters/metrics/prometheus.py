@@ -45,6 +45,7 @@ class PrometheusProbe:
         self._closed: Counter[str] = Counter()
         self._kafka_connections: Counter[str] = Counter()
         self._kafka_requests: defaultdict[str, int] = defaultdict(int)  # a Counter is slower to update
+        self._plain_frames: defaultdict[str, int] = defaultdict(int)
         self._malformed: Counter[str] = Counter()
         self._login_failures: Counter[str] = Counter()
         self._log_sync = _latency()
@@ -108,6 +109,11 @@ class PrometheusProbe:
 
     def kafka_request(self, api: str, count: int) -> None:
         self._kafka_requests[api] += count
+
+    def plain_frames(self, api: str, count: int, *, is_kafka: bool) -> None:
+        self._plain_frames[api] += count
+        if is_kafka:
+            self._kafka_requests[api] += count
 
     def malformed_frame(self, listener: str) -> None:
         self._malformed[listener] += 1
@@ -176,6 +182,7 @@ class PrometheusProbe:
         kafka = sorted(self._kafka_connections.items())
         yield family(table.KAFKA_CONNECTIONS, [((name,), count) for name, count in kafka])
         yield family(table.KAFKA_REQUESTS, [((api,), count) for api, count in sorted(self._kafka_requests.items())])
+        yield family(table.PLAIN_FRAMES, [((api,), count) for api, count in sorted(self._plain_frames.items())])
         yield family(table.MALFORMED_FRAMES, [((name,), count) for name, count in sorted(self._malformed.items())])
         yield family(table.LOGIN_FAILURES, [((name,), count) for name, count in sorted(self._login_failures.items())])
         yield histograms(table.LOG_SYNC_SECONDS, [((), self._log_sync)])

@@ -94,6 +94,12 @@ KAFKA_CONNECTIONS: Final = _row(
     "kafka_connections", "gauge", "open connections of clients that use Kafka's protocol", "listener"
 )
 KAFKA_REQUESTS: Final = _row("kafka_requests_total", "counter", "requests received over Kafka's protocol", "api")
+PLAIN_FRAMES: Final = _row(
+    "plain_frames_total",
+    "counter",
+    "requests that were served as plain frames, which cost a fraction of the others",
+    "api",
+)
 MALFORMED_FRAMES: Final = _row(
     "malformed_frames_total", "counter", "connections closed because of a malformed request", "listener"
 )

@@ -28,8 +28,6 @@ CACHED_NAME_MAX_CHARS: Final = 255
 LISTINGS_MAX: Final = 128
 """The number of cached lists of visible topics."""
 
-_WRITE: Final = AclOperation.WRITE
-
 
 class Authorizer:
     """Follows the ACLs of the image in `store`."""
@@ -84,9 +82,11 @@ class Authorizer:
             self._weight += 1
         return decision
 
-    def is_known_writer(self, context: RequestContext, resource_type: int, name: str) -> bool:
-        """Whether `allows` has granted the right to write to the resource under the current ACLs. It does not pause."""
-        known = self._decisions.get((spellings_of(context.principal), context.client_host, _WRITE, resource_type))
+    def has_granted(self, context: RequestContext, operation: int, resource_type: int, name: str) -> bool:
+        """Whether `allows` has granted this under the current ACLs. It does not pause."""
+        if context.node_id != NO_NODE:
+            return True
+        known = self._decisions.get((spellings_of(context.principal), context.client_host, operation, resource_type))
         return known is not None and known[0].get(name, False)
 
     def visible_topics(self, context: RequestContext, topics: tuple[TopicMetadata, ...]) -> tuple[TopicMetadata, ...]:

@@ -7,8 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import replace
-from itertools import compress, count
-from operator import attrgetter, not_
 from typing import Final
 
 from raftkafka.broker.fetch import empty_batches
@@ -27,7 +25,6 @@ from raftkafka.model.slices import sliced_sparsely
 from raftkafka.storage.read.planned_read import ReadResult, read_off_loop
 
 _NONE: Final = ErrorCode.NONE
-_ENTRY_OF: Final = attrgetter("entry")
 
 
 class FetchAnswer:
@@ -118,14 +115,11 @@ class FetchAnswer:
         if self._with_empty:
             self._drop_empty_batches()
         session = self.session
-        rows = session.listed_rows() if self.is_whole else list(self._answers)
-        if session.is_kept or self._replica:
-            entries, may_go_on = [self._settle(row) for row in sliced_sparsely(rows)], False
-        else:
-            entries, may_go_on = self._without_session(rows)
-        self._answers = {}
+        rows = list(session.rows.values() if self.is_whole else self._answers)
+        entries = [self._settle(row) for row in sliced_sparsely(rows)]
+        self._answers, session.last_bytes = {}, self.size_bytes
         if not session.is_kept:
-            session.answered(may_go_on=may_go_on and not self.reservation.is_released)
+            session.clear()
         return self.response(entries)
 
     def _drop_empty_batches(self) -> None:
@@ -135,24 +129,6 @@ class FetchAnswer:
             entry = self._answers[row]
             records = empty_batches.without_needless(entry.records, partition.log.producers, cutoff_ms)
             self._answers[row] = replace(entry, records=records)
-
-    def _without_session(self, rows: list[FetchRow]) -> tuple[list[FetchPartitionResponse], bool]:
-        """The entries for a client that knows no session, and whether all are free of errors."""
-        entries = list(map(_ENTRY_OF, rows))
-        answers, due, is_sound = self._answers, self.session.due, True
-        for at in sliced_sparsely(list(compress(count(), map(not_, entries)))):
-            row = rows[at]
-            entry = entries[at] = answers.get(row) or self._without_records(row)
-            partition, row.has_failed = row.partition, False
-            if partition is None or entry.error_code is not _NONE:
-                is_sound = False
-            elif row in due or partition.appender.leader is None:
-                # A follower does not tell its rows of every change, such as a truncation.
-                due[row] = None
-                partition.counters.bytes_out += len(entry.records)
-            else:
-                row.entry = entry
-        return entries, is_sound
 
     def response(self, entries: Iterable[FetchPartitionResponse]) -> FetchResponse:
         return FetchResponse(

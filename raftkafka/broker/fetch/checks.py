@@ -16,6 +16,7 @@ from raftkafka.model.api.fetch import AbortedTransaction, EpochEndOffset, Fetch,
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, LeaderEpoch, NodeId, Offset, ProducerId, TopicIdPartition
 from raftkafka.replica import append_rules
+from raftkafka.replica.append_state import AppendState
 from raftkafka.storage.read.planned_read import ReadResult
 
 SelectsReplica = Callable[[Partition, FetchPartition, str], NodeId]
@@ -103,6 +104,50 @@ class FetchChecks:
             follower = row.partition.appender.leader.follower(node_id)
             if follower is not None:
                 follower.told_watermark = row.sent_watermark
+
+
+def may_read_tail(state: AppendState, leader_epoch: int, offset: int) -> bool:
+    """Whether a consumer's row passes `FetchChecks.check` at a leader, and asks for an offset that only the log has.
+
+    Its twin has the same name in `compiled/append/_fetching.h`.
+    """
+    return (
+        state.leader is not None
+        and state.offline is None
+        and (leader_epoch == state.leader_epoch or leader_epoch == NO_EPOCH)  # noqa: PLR1714 - a tuple is slower
+        and state.high_watermark >= state.serves_from
+        and state.log_start_offset <= offset <= state.log_end_offset
+        and offset >= state.tier_end
+    )
+
+
+def may_copy_tail(partition: Partition, wanted: FetchPartition, request: Fetch) -> bool:
+    """Whether a follower's row passes `FetchChecks.check`, and its log continues with the leader's at its offset."""
+    state = partition.appender
+    return (
+        state.leader is not None
+        and state.offline is None
+        and wanted.current_leader_epoch == state.leader_epoch
+        and state.log_start_offset <= wanted.fetch_offset <= state.log_end_offset
+        and not has_diverged(partition, wanted)
+        and not misses_tombstones(partition, wanted, request)
+    )
+
+
+def has_enough(found_bytes: int, min_bytes: int, max_bytes: int) -> bool:
+    """Whether a fetch with these limits needs to wait for no more records."""
+    return found_bytes >= min_bytes or 0 < max_bytes <= found_bytes
+
+
+def is_urgent_for_follower(row: FetchRow, log_start_offset: Offset, hurries: bool) -> bool:
+    """Whether an entry must reach the follower at once. DeleteRecords waits until it has the new log start."""
+    return hurries or 0 <= row.asked.log_start_offset < log_start_offset
+
+
+def has_diverged(partition: Partition, wanted: FetchPartition) -> bool:
+    """Whether `diverging` finds a place, for a fetch offset within the log."""
+    # Only this node has written the records of its own epoch, so a log that ends in it does not diverge.
+    return wanted.last_fetched_epoch != partition.appender.leader_epoch and diverging(partition, wanted) is not None
 
 
 def diverging(partition: Partition, wanted: FetchPartition) -> EpochEndOffset | None:

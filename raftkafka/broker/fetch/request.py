@@ -15,7 +15,14 @@ from functools import partial
 from typing import Final
 
 from raftkafka.broker.fetch.answer import FetchAnswer
-from raftkafka.broker.fetch.checks import diverging, misses_tombstones, respond, start_for
+from raftkafka.broker.fetch.checks import (
+    diverging,
+    has_enough,
+    is_urgent_for_follower,
+    misses_tombstones,
+    respond,
+    start_for,
+)
 from raftkafka.broker.fetch.empty_batches import may_find_only_empty
 from raftkafka.broker.fetch.memory import GRANT_MIN_BYTES
 from raftkafka.broker.fetch.records import ON_LOOP_BYTES, Deferred, keep_freed_buffers
@@ -26,6 +33,7 @@ from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, Storage
 from raftkafka.model.ids import NO_NODE, Offset
 from raftkafka.model.slices import sliced_sparsely
 from raftkafka.model.topics import absent_name
+from raftkafka.replica.fetch_session import NO_SESSION
 from raftkafka.storage.read.planned_read import PlannedRead, ReadResult
 
 RESPONSE_MAX_BYTES: Final = 55 << 20
@@ -65,7 +73,7 @@ class FetchRequest(FetchAnswer):
         if session.is_behind:
             session.catch_up(self._checks.store.image)
         due = session.due
-        is_temporary = session.is_temporary
+        is_temporary = session.session_id == NO_SESSION
         may_stop = len(due) > ROWS_MAX and not self.is_whole
         count = 0
         for row in sliced_sparsely(list(due)):
@@ -86,7 +94,7 @@ class FetchRequest(FetchAnswer):
             return True
         if self._downloads and not self._found_bytes:
             return False
-        return self._found_bytes >= request.min_bytes or 0 < limit <= self._found_bytes
+        return has_enough(self._found_bytes, request.min_bytes, limit)
 
     def _is_urgent(self, row: FetchRow, response: FetchPartitionResponse) -> bool:
         if response.error_code is not _NONE:
@@ -98,12 +106,8 @@ class FetchRequest(FetchAnswer):
         start = response.log_start_offset
         if self.is_whole and row.partition is not None:
             start = row.partition.earliest_offset  # A follower may keep uploaded records for long, and would spin.
-        return (
-            response.diverging_epoch is not None
-            # Send a new log start to a follower at once: DeleteRecords waits for it.
-            or 0 <= row.asked.log_start_offset < start
-            or (self.session.hurries and not self.is_whole and not len(response.records))
-        )
+        hurries = self.session.hurries and not self.is_whole and not len(response.records)
+        return response.diverging_epoch is not None or is_urgent_for_follower(row, start, hurries)
 
     def _has_enough_rows(self) -> bool:
         is_full = self._left_bytes <= 0 and not self._is_first

@@ -2,7 +2,7 @@
 
 Layer 3. A row is one requested partition. It watches the partition and adds itself to its session's due list on every
 change, so a response examines only changed partitions. A fetch without a session also has rows, which last until it
-completes, or which `implicit_sessions` keeps for the next one. Loops over rows may pause, and another request of the session may run meanwhile.
+completes. Loops over rows may pause, and another request of the session may run meanwhile.
 
 Invariant: a row that is not due has nothing to report. A served row moves to the end of the list, so rows that did not
 fit in one response come first in the next.
@@ -17,7 +17,7 @@ from typing import Final, Protocol
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.image import Image
-from raftkafka.model.api.fetch import FetchPartition, FetchPartitionResponse
+from raftkafka.model.api.fetch import FetchPartition
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import (
     NO_EPOCH,
@@ -75,13 +75,10 @@ class FetchRow:
     """The leader epoch in which the follower's fetch offset was recorded as its progress."""
     has_failed: bool = False
     """The last download has failed. That is reported until another one succeeds, however long the fetch waits."""
-    entry: FetchPartitionResponse | None = None
-    """What the last response of an implicit session has said about this row, unless it has become due since."""
 
     def news(self, *, urgent: bool) -> None:
         session = self.session
         session.due[self] = None
-        self.entry = None
         if urgent:
             self.is_subscribed = False
         if urgent or session.hurries:
@@ -121,8 +118,8 @@ class FetchSession:
         "is_behind",
         "is_follower",
         "is_kept",
-        "is_temporary",
         "isolation_level",
+        "last_bytes",
         "last_used_at",
         "replica_id",
         "rounds",
@@ -158,8 +155,8 @@ class FetchSession:
         self.delayed: Waiting | None = None
         self.is_kept = session_id != NO_SESSION
         """Whether the session is in the broker's table, under an id that its client knows."""
-        self.is_temporary = not self.is_kept
-        """Whether it has been certain from the start that the rows serve only one fetch."""
+        self.last_bytes = 0
+        """The size of the records in the last response of the general way."""
         self.counted_rows = 0
         """The rows that count against the limit of all sessions."""
         self.has_news = False
@@ -230,14 +227,6 @@ class FetchSession:
             row = self.rows.setdefault(key, FetchRow(session=self, key=key, asked=asked))
             row.topic = name
             self.due[row] = None
-
-    def listed_rows(self) -> list[FetchRow]:
-        """The rows of a full response, in its order."""
-        return list(self.rows.values())
-
-    def answered(self, *, may_go_on: bool) -> None:
-        """The fetch of a session without an id has its response. Unless it `may_go_on`, no row may be kept."""
-        self.clear()
 
     def clear(self) -> None:
         """Drop the rows. They refer to the session, so they would otherwise wait for the garbage collector."""

@@ -24,6 +24,8 @@ EVICTION_S: Final = 120.0
 PARTITIONS_MAX: Final = 500_000
 """Maximum partitions across all sessions, about 150 bytes each. Beyond it, clients fetch without a session."""
 
+_NONE: Final = ErrorCode.NONE
+
 
 class FetchSessions:
     """The sessions of this broker, at most `slots` of them. Followers have priority, then sessions with more
@@ -75,36 +77,52 @@ class FetchSessions:
                 self._close_own(request, user)
             return self._begin(request, now, topics=topics, user=user, image=image)
         session = self._sessions.get(request.session_id)
-        if session is None or session.replica_id != request.replica_id or session.user != user:
+        if session is None:
             raise ApiError(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
-        if session.epoch != request.session_epoch:
-            raise ApiError(ErrorCode.INVALID_FETCH_SESSION_EPOCH)
-        if session.topics is not topics:
-            raise ApiError(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR)
-        session.epoch = next_epoch(session.epoch)
-        session.last_used_at = now
-        self._sessions[session.session_id] = self._sessions.pop(session.session_id)
+        if code := _why_not_continue(session, request, topics, user):
+            raise ApiError(code)
+        self.advance(session, now)
         if session.delayed is not None:
             session.delayed.interrupt()
         if session.isolation_level != request.isolation_level:
             session.isolation_level = request.isolation_level
             session.is_behind = True  # other records may be visible now
-        try:
-            if session.is_behind and image is not None:
-                session.catch_up(image)
-            # A partition in both lists leaves a Kafka client's session, and starts afresh in a native one.
-            if topics is not Topics.NATIVE_IDS:
-                session.ask(request.partitions, image)
-            for each in sliced_rows(request.forgotten):
-                session.forget(TopicIdPartition(each.topic_id, each.partition))
-            if topics is Topics.NATIVE_IDS:
-                session.ask(request.partitions, image)
-        finally:
-            self._count(session, len(session.rows))
+        if session.is_behind and image is not None:
+            session.catch_up(image)
+        self.update(session, request, image)
         if self.partitions > PARTITIONS_MAX or not session.is_kept:
             self.close(session)
             raise ApiError(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
         return session
+
+    def continued_by(self, request: Fetch, topics: Topics, user: str) -> FetchSession | None:
+        """The session of an incremental request, if `open` would only `advance` and `update` it."""
+        session = self._sessions.get(request.session_id)
+        if session is None or _why_not_continue(session, request, topics, user):
+            return None
+        if session.is_behind or session.isolation_level != request.isolation_level:
+            return None
+        return session if self.partitions + len(request.partitions) <= PARTITIONS_MAX else None
+
+    def advance(self, session: FetchSession, now: float) -> None:
+        """Count a request, so that the session expects the next one."""
+        session.epoch = next_epoch(session.epoch)
+        session.last_used_at = now
+        self._sessions[session.session_id] = self._sessions.pop(session.session_id)
+
+    def update(self, session: FetchSession, request: Fetch, image: Image | None) -> None:
+        """Apply the rows of an incremental request. Applying them twice changes nothing. May pause."""
+        is_native = session.topics is Topics.NATIVE_IDS
+        try:
+            # A partition in both lists leaves a Kafka client's session, and starts afresh in a native one.
+            if not is_native:
+                session.ask(request.partitions, image)
+            for each in sliced_rows(request.forgotten):
+                session.forget(TopicIdPartition(each.topic_id, each.partition))
+            if is_native:
+                session.ask(request.partitions, image)
+        finally:
+            self._count(session, len(session.rows))
 
     def _begin(self, request: Fetch, now: float, *, topics: Topics, user: str, image: Image | None) -> FetchSession:
         count = len(request.partitions)
@@ -198,6 +216,14 @@ class FetchSessions:
             self._count(session, 0)
             session.is_kept = False
             del self._sessions[session.session_id]
+
+
+def _why_not_continue(session: FetchSession, request: Fetch, topics: Topics, user: str) -> ErrorCode:
+    if session.replica_id != request.replica_id or session.user != user:
+        return ErrorCode.FETCH_SESSION_ID_NOT_FOUND
+    if session.epoch != request.session_epoch:
+        return ErrorCode.INVALID_FETCH_SESSION_EPOCH
+    return _NONE if session.topics is topics else ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR
 
 
 def _worth(session: FetchSession) -> tuple[bool, int]:

@@ -14,7 +14,6 @@ from typing import Final
 
 from raftkafka.broker.fetch.checks import FetchChecks, start_for
 from raftkafka.broker.fetch.delayed import DelayedFetch
-from raftkafka.broker.fetch.implicit_sessions import ImplicitSessions
 from raftkafka.broker.fetch.lane import Lane
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.fetch.replica_selector import RackAwareReplicaSelector
@@ -61,15 +60,14 @@ class FetchHandler:
     ) -> None:
         self._paces = paces
         self.checks = checks
-        self._sessions = sessions
+        self.sessions = sessions
         self.memory = memory or FetchMemory(Settings().fetch_memory_max_bytes)
         self._probe = probe or NullProbe()
         self._probe.watch_fetch_memory(self.memory.statistics)
         self._now = asyncio.get_running_loop().time
         # Followers do not queue behind consumers, nor consumers that keep up behind those that read a backlog.
-        self._followers = Gathering(in_reserved_slices, backlog)
+        self.followers = Gathering(in_reserved_slices, backlog)
         self._woken, self._granted = Lane(in_slices), Lane(in_slices)
-        self.implicit_sessions = ImplicitSessions(self._woken)
         self._backlog = backlog
         self._nodes = NodesOnly()
         self._release: asyncio.TimerHandle | None = None
@@ -82,7 +80,7 @@ class FetchHandler:
                 return FetchResponse(error_code=refused, partitions=())
         now = self._now()
         try:
-            session = self._implicit_session(context, request, now) or self._sessions.open(
+            session = self.sessions.open(
                 request,
                 now,
                 topics=_topics_in(context.kafka_version),
@@ -94,11 +92,9 @@ class FetchHandler:
         whole = request.session_epoch <= 0
         if not session.rows and not whole and context.kafka_version >= 0:
             # As in Kafka, a session ends with its last partition, and the request is served without one.
-            self._sessions.close(session)
+            self.sessions.close(session)
             return self(context, replace(request, session_id=NO_SESSION, session_epoch=FINAL_EPOCH, forgotten=()))
-        gathers = request.replica_id != NO_NODE and self._note_progress(session, request)
-        if not whole and (idle := session.rounds.due(session.rows.values(), now)):
-            _look_at(idle, session, request)
+        gathers = self.note_positions(session, request, now)
         fetch = FetchRequest(self.checks, context, request, session, self.memory.reservation(context))
         try:
             return self._delayed_for_follower(fetch).postpone() if gathers else self._begin(fetch, now)
@@ -106,22 +102,19 @@ class FetchHandler:
             fetch.abandon()
             raise
 
-    def _implicit_session(self, context: RequestContext, request: Fetch, now: float) -> FetchSession | None:
-        """The session of the connection, if it belongs to a Kafka consumer that asks for none. May pause."""
-        if request.session_epoch != FINAL_EPOCH or request.session_id != NO_SESSION:
-            return None
-        if context.kafka_version < 0 or request.replica_id != NO_NODE:
-            return None
-        if request.rack_id and self.checks.select_replica is not None:
-            return None  # the nearest replica changes without notice
-        return self.implicit_sessions.open(self.memory.account(context), context, request, now)
+    def note_positions(self, session: FetchSession, request: Fetch, now: float) -> bool:
+        """Record a follower's progress, and check some idle rows. True if the response should wait for further appends."""
+        gathers = session.is_follower and self._note_progress(session, request)
+        if request.session_epoch > 0 and (idle := session.rounds.due(session.rows.values(), now)):
+            _look_at(idle, session, request)
+        return gathers
 
     def _note_progress(self, session: FetchSession, request: Fetch) -> bool:
         """Record how far a follower is. Return whether its response should wait for further appends."""
         uncommitted = self._backlog.appends
         keeps_up = note_progress(self.checks.replicas, session, request)
         may_wait = keeps_up and request.session_epoch > 0 and request.max_wait_ms > 0 and not session.hurries
-        return may_wait and self._followers.delays(request.replica_id, uncommitted)
+        return may_wait and self.followers.delays(request.replica_id, uncommitted)
 
     def _begin(self, fetch: FetchRequest, asked_at: float) -> FetchResponse | Pending[FetchResponse]:
         context = fetch.context
@@ -146,25 +139,23 @@ class FetchHandler:
         return delayed.wait() if waits or fetch.lacks_memory else delayed.read_deferred()
 
     def _delayed_for_follower(self, fetch: FetchRequest) -> DelayedFetch:
-        return DelayedFetch(fetch, woken=self._followers, granted=self._followers, on_answer=self._note_answer)
+        return DelayedFetch(fetch, woken=self.followers, granted=self.followers, on_answer=self._note_answer)
 
     def _note_answer(self, fetch: FetchRequest) -> None:
-        self._followers.note_answer(fetch.session.replica_id)
+        self.followers.note_answer(fetch.session.replica_id)
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         topics = bool(changes.topics_created or changes.topics_deleted)
         if topics or changes.acls:
-            self._sessions.metadata_changed(topics=topics, rights=bool(changes.acls))
-        if changes.topics_deleted or changes.acls:
-            self.implicit_sessions.outdate()
-        if changes.topics_deleted and len(self._sessions) and self._release is None:
+            self.sessions.metadata_changed(topics=topics, rights=bool(changes.acls))
+        if changes.topics_deleted and len(self.sessions) and self._release is None:
             self._release = asyncio.get_running_loop().call_later(
                 RELEASE_AFTER_S, self._woken.add, self._release_deleted
             )
 
     def _release_deleted(self) -> None:
         self._release = None
-        self._sessions.release_deleted(lambda topic_id: topic_id in self.checks.store.image.topics)
+        self.sessions.release_deleted(lambda topic_id: topic_id in self.checks.store.image.topics)
 
     def _pace(self, asked_at: float, fetch: FetchRequest) -> None:
         """Delay the connection's next request if the consumer's queue would otherwise fill up."""
@@ -184,10 +175,12 @@ class FetchHandler:
         """Only an authenticated node may fetch as a replica, and only as itself in its present incarnation (KIP-903)."""
         if not self._nodes.admits(context, request, request.replica_id):
             return ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+        return ErrorCode.NONE if self.is_own_fetch(context, request) else ErrorCode.STALE_BROKER_EPOCH
+
+    def is_own_fetch(self, context: RequestContext, request: Fetch) -> bool:
+        """Whether a replica's fetch comes from that node in its present incarnation. It writes no audit log."""
         broker = self.checks.store.image.brokers.get(request.replica_id)
-        if broker is not None and request.replica_epoch < broker.epoch:
-            return ErrorCode.STALE_BROKER_EPOCH
-        return ErrorCode.NONE
+        return context.node_id == request.replica_id and (broker is None or request.replica_epoch >= broker.epoch)
 
 
 def _look_at(rows: Sequence[FetchRow], session: FetchSession, request: Fetch) -> None:

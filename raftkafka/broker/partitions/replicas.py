@@ -13,12 +13,11 @@ from raftkafka.broker.partitions.fitness import should_step_back
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
-from raftkafka.model.listed_rows import ListedRows
 from raftkafka.model.slices import sliced_sparsely
 from raftkafka.replica.append_state import AppendState
 
 Targets = dict[int, tuple[AppendState, Partition]]
-"""The partitions of one topic by their index, as the Produce shortcut needs them."""
+"""The partitions of one topic by their index, as plain frames need them."""
 
 
 class ReplicaTable:
@@ -70,12 +69,9 @@ class ReplicaTable:
         return self._partitions.get(key)
 
     def leads_all(self, rows: tuple[Any, ...]) -> bool:
-        """Whether this node leads the partition of each row of a request. May pause.
-
-        The repeated rows of a fetch do not count, because this node has just served them.
-        """
+        """Whether this node leads the partition of each row of a request. May pause."""
         find = self.find
-        for row in sliced_sparsely(rows.new if type(rows) is ListedRows else rows):
+        for row in sliced_sparsely(rows):
             partition = find((row.topic_id, row.partition))
             if partition is None or partition.appender.leader is None:
                 return False

@@ -66,6 +66,10 @@ class Gathering(Lane):
         self._misses = 0.0
         self._paused_until = 0.0
 
+    @property
+    def is_gathering(self) -> bool:
+        return self._timer is not None
+
     def add(self, work: Callable[[], None]) -> None:
         if self._timer is None:
             super().add(work)

@@ -6,7 +6,7 @@ to that offset (I3).
 
 from __future__ import annotations
 
-from raftkafka.broker.fetch.checks import diverging, misses_tombstones
+from raftkafka.broker.fetch.checks import has_diverged, misses_tombstones
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
@@ -61,8 +61,7 @@ def _note(row: FetchRow, partition: Partition, request: Fetch) -> None:
             leader.on_offer(request.replica_id, request.replica_epoch)
             partition.isr_may_change(partition)
         return
-    # Only this node has written the records of its own epoch, so a log that ends in it does not diverge.
-    if wanted.last_fetched_epoch != partition.appender.leader_epoch and diverging(partition, wanted) is not None:
+    if has_diverged(partition, wanted):
         return
     if request.replica_id not in leader.isr and not _note_catching_up(partition, wanted, request):
         return

@@ -77,6 +77,10 @@ class _Limits(NamedTuple):
     request: QuotaOf | None
 
 
+_KEYS: Final = PRODUCER_BYTE_RATE, CONSUMER_BYTE_RATE, REQUEST_PERCENTAGE
+"""In the order of `_Limits`."""
+
+
 class ClientQuotas:
     """`active` is False while there are no quotas; callers can then skip all other methods."""
 
@@ -116,11 +120,8 @@ class ClientQuotas:
         if limits is None:
             if len(self._limits) >= CLIENTS_MAX:
                 self._limits.clear()
-            limits = self._limits[client] = _Limits(
-                quota_of(self._quotas, PRODUCER_BYTE_RATE, context.principal, context.client_id),
-                quota_of(self._quotas, CONSUMER_BYTE_RATE, context.principal, context.client_id),
-                quota_of(self._quotas, REQUEST_PERCENTAGE, context.principal, context.client_id),
-            )
+            quotas = [quota_of(self._quotas, key, context.principal, context.client_id) for key in _KEYS]
+            limits = self._limits[client] = _Limits(*quotas)
         return limits
 
     # Produce
@@ -132,28 +133,23 @@ class ClientQuotas:
             return 0
         return self._count(context, PRODUCER_BYTE_RATE, quota, sum([len(each.records) for each in request.partitions]))
 
-    def limits_writes(self, context: RequestContext) -> bool:
-        produce, _, request = self.limits(context)
-        return not (produce is None and request is None) and not context.is_node
+    # Plain frames. `key` names a quota, which counts bytes or, for REQUEST_PERCENTAGE, seconds of work.
 
-    def has_headroom(self, context: RequestContext, count: int) -> bool:
-        """Whether the client can produce `count` bytes without being throttled."""
-        produce, _, request = self.limits(context)
-        if produce is not None and self._rate(PRODUCER_BYTE_RATE, produce.shares).excess_s(
-            produce.rate, self._now(), count
-        ):
-            return False
-        return request is None or not self._rate(REQUEST_PERCENTAGE, request.shares).excess_s(
-            request.rate / 100, self._now()
-        )
+    def applies(self, context: RequestContext, key: str) -> bool:
+        return self.limits(context)[_KEYS.index(key)] is not None and not context.is_node
 
-    def charge(self, context: RequestContext, count: int, spent_s: float) -> None:
-        """Count requests that were served after `has_headroom`. If they took too long, the next one is throttled."""
-        produce, _, request = self.limits(context)
-        if produce is not None:
-            self._rate(PRODUCER_BYTE_RATE, produce.shares).record(count, self._now())
-        if request is not None:
-            self._rate(REQUEST_PERCENTAGE, request.shares).record(spent_s, self._now())
+    def has_headroom(self, context: RequestContext, key: str, count: int) -> bool:
+        """Whether the client can use `count` more without being throttled."""
+        quota = self.limits(context)[_KEYS.index(key)]
+        if quota is None:
+            return True
+        rate = quota.rate / 100 if key == REQUEST_PERCENTAGE else quota.rate
+        return not self._rate(key, quota.shares).excess_s(rate, self._now(), count)
+
+    def charge(self, context: RequestContext, key: str, count: float) -> None:
+        """Count what was served after `has_headroom`. If it took too long, the next request is throttled."""
+        if (quota := self.limits(context)[_KEYS.index(key)]) is not None:
+            self._rate(key, quota.shares).record(count, self._now())
 
     # Time
 

@@ -7,14 +7,15 @@ from collections.abc import Callable
 from typing import Final
 
 from raftkafka.broker.access.audit import Refusals
-from raftkafka.broker.requests.plain_writes import PlainWrites
+from raftkafka.broker.requests.plain_requests import PlainRequests
+from raftkafka.broker.turns import turns
 from raftkafka.listeners.admission import Admission
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.arrivals import Arrivals
 from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.listeners.clients.context import ConnectionContext, Dispatch
 from raftkafka.listeners.clients.hold import Gate
-from raftkafka.listeners.clients.produce_round import ProduceRound
+from raftkafka.listeners.clients.plain.round import Round
 from raftkafka.listeners.complaints import complaint_log
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.model.context import RequestContext
@@ -56,7 +57,7 @@ class BrokerServer:
         names_for: Callable[[RequestContext], TopicNames] | None = None,
         arrivals: Arrivals | None = None,
         on_closed: Callable[[RequestContext, str], None] | None = None,
-        plain_writes: PlainWrites | None = None,
+        plain_requests: PlainRequests | None = None,
         gate: Gate | None = None,
         sender: Sender | None = None,
     ) -> None:
@@ -71,6 +72,9 @@ class BrokerServer:
             settings, budgets.clients, budgets.sockets, overrides=overrides, serves_nodes=serves_nodes
         )
         self._socket = ListeningSocket[ServerConnection](listener=listener, admission=admission, log=_LOG)
+        rounds: tuple[Round, ...] = ()
+        if plain_requests is not None:
+            rounds = tuple([Round(plain_requests, probe, busy_poll, each) for each in (turns(), turns().reserved)])
         self._connection_context = ConnectionContext(
             listener=listener.name,
             dispatch=dispatch,
@@ -90,7 +94,8 @@ class BrokerServer:
             refusals=Refusals(),
             names_for=names_for,
             on_closed=on_closed,
-            produce_round=None if plain_writes is None else ProduceRound(plain_writes, probe, busy_poll),
+            plain_requests=plain_requests,
+            rounds=rounds,
             gate=gate,
             sender=sender,
             # With TLS the rate limit delays the handshake, which is the expensive step.

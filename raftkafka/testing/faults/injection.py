@@ -78,10 +78,10 @@ class Injection:
             return refusal(api, rule.error)
         return refuse_rows(request, proceed, ROWS[api.__name__], partial(self._error, rule), partial(refused_row, api))
 
-    def must_see_writes(self, context: RequestContext) -> bool:
-        """Whether `begin` or `finish` may change the connection's next Produce request."""
-        failed_on = [address for _, address in self._first_batch_failed.values()]
-        return self._plan.affects(Produce) or context.client_address in failed_on
+    def must_see(self, context: RequestContext, api: type[Request]) -> bool:
+        """Whether `begin` or `finish` may change the connection's next request of this API."""
+        failed_on = [address for _, address in self._first_batch_failed.values()] if api is Produce else []
+        return self._plan.affects(api) or context.client_address in failed_on
 
     def may_change_response(self, context: RequestContext, request: Request) -> bool:
         """If so, the response goes through `finish`, and otherwise through `note`."""

@@ -5,9 +5,6 @@ Every method raises ProtocolError if the bytes are truncated or malformed.
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable
-from functools import cache
 from struct import Struct, error
 from typing import Final
 
@@ -22,11 +19,6 @@ _INT8: Final = Struct(">b").unpack_from
 _INT16: Final = Struct(">h").unpack_from
 _INT32: Final = Struct(">i").unpack_from
 _INT64: Final = Struct(">q").unpack_from
-
-
-@cache
-def _splitter(size: int) -> Callable[[bytes], list[bytes]]:
-    return re.compile(b".{%d}" % size, re.DOTALL).findall
 
 
 class Cursor:
@@ -77,14 +69,14 @@ class Cursor:
         self._at += shape.size
         return values
 
-    def structures(self, size: int, count: int) -> list[bytes]:
+    def structures(self, size: int, count: int) -> bytes:
         """The bytes of structures that have `size` each. In flexible versions, the last byte stands for the tagged fields."""
         at = self._at
         block = self._view[at : at + count * size].tobytes()
         if len(block) == count * size and not (self._flexible and block[size - 1 :: size].strip(b"\0")):
             self._at += count * size
-            return _splitter(size)(block)
-        return [self._tagged(size) for _ in sliced_rows(range(count))]
+            return block
+        return b"".join([self._tagged(size) for _ in sliced_rows(range(count))])
 
     def _tagged(self, size: int) -> bytes:
         raw = bytes(self.take(size))

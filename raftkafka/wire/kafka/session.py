@@ -8,6 +8,7 @@ protocol has no response for those cases.
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from struct import Struct
 from typing import Any, Final
 
@@ -35,7 +36,6 @@ from raftkafka.wire.kafka.apis import (
 )
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.incoming import KafkaIncoming
-from raftkafka.wire.kafka.known_rows import LastFetch
 from raftkafka.wire.kafka.noted_names import NotedNames
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.session import ROWS_FACTORS, Incoming, Received
@@ -67,9 +67,10 @@ class KafkaSession:
         self.rows_max = ELEMENTS_MAX
         self.bare_tokens = False
         """True while SASL messages are exchanged without request and response headers."""
+        self.quiet_entries: Sequence[bytes] = ()
+        """Set just before a Fetch is received, for `fetch.read`."""
         self._names = names
         self._listener = listener
-        self._last_fetch = LastFetch()
 
     def receive(self, view: memoryview, limit: int = 1_000_000) -> Received:
         """As `wire.session.ServerSession.receive`."""
@@ -129,7 +130,8 @@ class KafkaSession:
             if key == PRODUCE:
                 asked, request = produce.read(cursor, version, names)
             else:
-                asked, request = fetch.read(cursor, version, names, self._last_fetch)
+                quiet, self.quiet_entries = self.quiet_entries, ()
+                asked, request = fetch.read(cursor, version, names, quiet)
         elif key in _OF_SHARE_SESSIONS:
             cursor = Cursor(frame, at, flexible=True, elements_max=self.rows_max * factor)
             cursor.tags()

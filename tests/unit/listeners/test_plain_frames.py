@@ -16,10 +16,10 @@ from hypothesis import strategies as st
 
 from raftkafka.broker.produce.checks import CheckingProduce
 from raftkafka.broker.requests.dispatch import Dispatch
-from raftkafka.broker.requests.plain_writes import PlainWrites
+from raftkafka.broker.requests.plain_requests import PlainRequests
 from raftkafka.broker.turns import OF_LOOPS, Turns, turns
-from raftkafka.listeners.clients import produce_shortcut
 from raftkafka.listeners.clients.connection import ServerConnection
+from raftkafka.listeners.clients.plain import produce as plain_produce
 from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.errors import ErrorCode
@@ -33,7 +33,7 @@ from tests.unit.broker.partitions.test_rows import REFUSALS, TOPIC_ID, change, f
 from tests.unit.storage.test_kernels import CONFIGS, NOW_MS, compressed, damage, random_batch
 from tests.unit.wire.kafka.test_session import Names, framed
 
-pytestmark = pytest.mark.skipif(not produce_shortcut.is_available(), reason="no compiler was there")
+pytestmark = pytest.mark.skipif(not plain_produce.is_available(), reason="no compiler was there")
 
 
 class Orders(Names):
@@ -47,7 +47,7 @@ class Orders(Names):
 class Client(NullProbe):
     """A connection to a node of test_rows.py, without a socket. It is also the transport and the probe."""
 
-    def __init__(self, node, *, takes_frames=True, may_write=None, **network):
+    def __init__(self, node, *, takes_frames=True, has_granted=None, **network):
         self.node, self.written, self.is_closed = node, b"", False
         self.received, self.counted, self.dispatched = 0, [], 0
         self.has_needed_thread = False
@@ -64,7 +64,7 @@ class Client(NullProbe):
             has_started=lambda: True,
         )
         no_quotas = SimpleNamespace(active=False)
-        writes = PlainWrites(services, quotas=self.quotas, may_write=may_write) if takes_frames else None
+        writes = PlainRequests(services, {}, quotas=self.quotas, has_granted=has_granted) if takes_frames else None
         self.server = BrokerServer(
             listener=Listener(name="PLAINTEXT", host="127.0.0.1", port=0),
             dispatch=Dispatch({Produce: self.produce}, client_quotas=no_quotas, probe=self, now=lambda: 0.0),
@@ -73,7 +73,7 @@ class Client(NullProbe):
             cluster_secret=b"secret",
             probe=self,
             names=Orders(),
-            plain_writes=writes,
+            plain_requests=writes,
         )
         self.connection = ServerConnection(self.server._connection_context)
         self.connection.connection_made(self)
@@ -108,10 +108,10 @@ class Client(NullProbe):
             await asyncio.sleep(0)
 
     def is_busy(self):
-        connection, produce_round = self.connection, self.server._connection_context.produce_round
+        connection, rounds = self.connection, self.server._connection_context.rounds
         return (
             turns().new
-            or (produce_round and produce_round.members)
+            or any(each.members for each in rounds)
             or connection._job.function is not None
             or connection._exchange._appending is not None
         )
@@ -131,6 +131,9 @@ class Client(NullProbe):
         return self.written, self.is_closed, self.received, sorted(self.counted), self.node.state()
 
     def kafka_request(self, api, count):
+        self.received += count
+
+    def plain_frames(self, api, count, *, is_kafka):
         self.received += count
 
     def request(self, api, error, seconds, count=1):
@@ -272,7 +275,9 @@ async def test_only_a_stalled_partition_times_out_and_the_responses_keep_their_o
 async def test_a_batch_that_waits_does_not_keep_a_lost_connection(takes_frames):
     async with running(1, FlushPolicy.GROUP) as node:
         [partition] = node.partitions
-        client = await Client.connect(node, takes_frames=takes_frames, may_write=lambda context, kind, topic: True)
+        client = await Client.connect(
+            node, takes_frames=takes_frames, has_granted=lambda context, operation, kind, topic: True
+        )
         await client.send(frame(plain(0)))
         login = weakref.ref(client.connection._exchange.authentication)
         client.connection.connection_lost(None)
@@ -314,11 +319,11 @@ async def test_a_change_between_two_frames_refuses_the_second(name):
 async def test_exhausted_quotas_unknown_rights_and_new_transactions_are_left_to_the_dispatch():
     async with running(1) as node:
         writers = {"orders"}
-        client = await Client.connect(node, may_write=lambda context, kind, topic: topic in writers)
+        client = await Client.connect(node, has_granted=lambda context, operation, kind, topic: topic in writers)
         await client.send(frame(plain(0)), frame(plain(0), version=13))
         assert client.dispatched == 0
         await client.send(frame(plain(0), transactional_id="billing"))
-        vars(client.quotas).update(active=True, limits_writes=lambda _: True, has_headroom=lambda *_: False)
+        vars(client.quotas).update(active=True, applies=lambda *_: True, has_headroom=lambda *_: False)
         await client.send(frame(plain(0)))
         client.quotas.active = False
         writers.clear()
@@ -369,14 +374,15 @@ async def test_no_reference_is_kept_or_lost(request):
         node.produce(node.plain_rows())
         node.partitions[5].log.reconfigure(replace(node.partitions[5].log.config, message_max_bytes=10))
         client = await Client.connect(node)
+        taker = plain_produce.ProduceTaker(client.connection._plain)
         parts = [(each, each.appender, each.log.producers, each.log._segments.active) for each in node.partitions]
         counted = [TOPIC_ID, *[each for some in parts for each in some]]
         before = [*map(sys.getrefcount, counted)]
         for rows in (plain(0), plain(0, 1, 2, 3), plain(0, 99), plain(0, 0), plain(0, 1, 5)):
             with memoryview(bytearray(frame(rows, acks=1))) as view:  # its end raises while a buffer is exported
-                step = client.server._connection_context.produce_round.step
-                assert step.begin()
-                client.connection._exchange._shortcut.take(view, 1 << 20, 10, step)
+                step = client.server._connection_context.rounds[0].step
+                step.begin()
+                taker.take(view, 10, step)
         assert [*map(sys.getrefcount, counted)] == before
         assert [each.log.log_end_offset for each in node.partitions] == [5, 4, 4, 4, 3, 3]
 
@@ -407,10 +413,10 @@ async def test_a_transaction_continues_without_the_dispatch_only_if_nothing_is_t
             node.partitions[index].log.producers.allow(producer_id, 0)
             node.produce([row(*in_transaction(index, 0, producer_id))])
         client = await Client.connect(
-            node, may_write=lambda context, kind, name: name == "orders" or obstacle != "right"
+            node, has_granted=lambda context, operation, kind, name: name == "orders" or obstacle != "right"
         )
         if obstacle == "queued":
-            client.server._connection_context.produce_round.step.writes._verifying["billing"] = None
+            client.server._connection_context.rounds[0].step.writes._verifying["billing"] = None
         second = {"mixed": in_transaction(1, 1, 8), "not open": in_transaction(2, 0)}.get(
             obstacle, in_transaction(1, 1)
         )

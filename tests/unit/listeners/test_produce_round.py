@@ -5,20 +5,20 @@ import asyncio
 import pytest
 
 from raftkafka.broker.turns import OF_LOOPS, TURN_S, Turns
-from raftkafka.listeners.clients import produce_shortcut
+from raftkafka.listeners.clients.plain import produce as plain_produce
 from raftkafka.model.settings.values import FlushPolicy
 from tests.unit.broker.partitions.test_rows import REFUSALS, running
 from tests.unit.listeners.test_plain_frames import Client, frame, plain
 
-pytestmark = pytest.mark.skipif(not produce_shortcut.is_available(), reason="the shortcut is not compiled")
+pytestmark = pytest.mark.skipif(not plain_produce.is_available(), reason="the shortcut is not compiled")
 
 
 async def producers(node, count, **options):
     clients = [await Client.connect(node, **options) for _ in range(count)]
     for each in clients:
         await each.send(frame(plain(0)))
-        assert each.connection._exchange.round is not None
-        each.connection._exchange.round, each.written = clients[0].connection._exchange.round, b""
+        assert each.connection._plain.round is not None
+        each.connection._plain.round, each.written = clients[0].connection._plain.round, b""
     return clients
 
 
@@ -56,7 +56,7 @@ async def test_a_round_ends_with_the_turn_and_the_jobs_go_on():
 async def test_a_bug_closes_only_its_own_connection(caplog):
     async with running(1) as node:
         clients = await producers(node, 3)
-        clients[1].connection._exchange._shortcut.writes = None
+        clients[1].connection._plain._takers[0].broker = None
         for each in clients:
             arrive(each, frame(plain(0)))
         await clients[0].settle()

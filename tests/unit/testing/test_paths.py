@@ -8,7 +8,7 @@ import pytest
 
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.responses.pending import Pending
-from raftkafka.listeners.clients import produce_shortcut
+from raftkafka.listeners.clients.plain import produce as plain_produce
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.errors import ErrorCode
@@ -18,7 +18,7 @@ from raftkafka.testing.faults.injection import Injection
 from raftkafka.testing.interceptor import NodeInterceptor
 from tests.support.kafka_link import PATIENCE_MS, Link, batch
 
-pytestmark = pytest.mark.skipif(not produce_shortcut.is_available(), reason="plain frames are not compiled")
+pytestmark = pytest.mark.skipif(not plain_produce.is_available(), reason="plain frames are not compiled")
 
 
 @pytest.fixture(autouse=True)
@@ -31,7 +31,7 @@ def ways(monkeypatch):
         return dispatch(self, context, request)
 
     def shown(*arguments):
-        counts["produce_shortcut"] += 1
+        counts["plain"] += 1
         return show(*arguments)
 
     monkeypatch.setattr(Dispatch, "__call__", dispatched)
@@ -59,7 +59,7 @@ def write_plain(link, ways):
     """Write once without the dispatch. Return the next offset."""
     ways.clear()
     code, offset = link.produce("orders")
-    assert (code, ways["produce_shortcut"], ways["dispatch"]) == (0, 1, 0)
+    assert (code, ways["plain"], ways["dispatch"]) == (0, 1, 0)
     return offset + 1
 
 
@@ -74,7 +74,7 @@ def test_writes_skip_the_dispatch_and_the_story_counts_each(broker, link, ways):
     count = write_plain(link, ways) + 3
     for acks in (0, 1, -1):
         link.produce("orders", acks=acks)
-    assert (ways["produce_shortcut"], ways["dispatch"]) == (4, 0)
+    assert (ways["plain"], ways["dispatch"]) == (4, 0)
     assert f"client shop writes to orders ({count} times)" in broker.story()
     assert len(broker.records("orders")) == count
 

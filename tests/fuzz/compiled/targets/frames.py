@@ -12,6 +12,7 @@ from types import SimpleNamespace
 
 from crc32c import crc32c
 
+from raftkafka.listeners.clients.plain.produce import ProduceTaker
 from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.record.build import encode_records
 from tests.fuzz.compiled.inputs import FITS_LENGTH, KEEPS_CHECKSUMS, exact
@@ -73,8 +74,9 @@ async def _history(flags, frames, takes_frames):
     client = await Client.connect(node, takes_frames=takes_frames, receive_ring_bytes=_RING_BYTES)
     # The receive buffer is a mapping, in which AddressSanitizer would notice no access beyond a frame or its end.
     if takes_frames:
-        exchange, taking = client.connection._exchange, client.connection._exchange._shortcut
-        exchange._shortcut = SimpleNamespace(READY=taking.READY, take=_on_copy(taking.take), detach=taking.detach)
+        taker = ProduceTaker(client.connection._plain)
+        on_copy = SimpleNamespace(api=taker.api, take=_on_copy(taker.take), detach=taker.detach)
+        client.connection._plain._takers[taker.api.api_key] = on_copy
     await client.send(frames)
     state = repr(client.state())
     for each in node.partitions:

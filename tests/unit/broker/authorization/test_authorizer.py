@@ -12,7 +12,7 @@ from raftkafka.broker.authorization import authorizer as module
 from raftkafka.broker.authorization.authorizer import Authorizer, CallerNames, Latched
 from raftkafka.broker.authorization.dispatch import AuthorizedDispatch
 from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.requests.plain_writes import PlainWrites
+from raftkafka.broker.requests.plain_requests import PlainRequests
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.metadata.command_codec import encode
 from raftkafka.metadata.commands import AddAcl, RemoveAcl
@@ -155,10 +155,10 @@ async def test_the_shortcut_writes_only_what_the_general_way_has_allowed_under_t
         replicas=SimpleNamespace(targets={id_of(each): each for each in (FIRST, SECOND)}),
         verifier=SimpleNamespace(queued=()),
     )
-    shortcut = PlainWrites(services, quotas=None, may_write=cluster.authorizer.is_known_writer)
+    shortcut = PlainRequests(services, {}, quotas=None, has_granted=cluster.authorizer.has_granted)
 
     def taken(context=ANN):
-        topics = [shortcut.writable(context, each) for each in (FIRST, id_of(FIRST), SECOND, "copier")]
+        topics = [shortcut.targets(context, Op.WRITE, each) for each in (FIRST, id_of(FIRST), SECOND, "copier")]
         return [*filter(None, topics), *[each for each in ("copier", FIRST) if shortcut.may_continue(context, each)]]
 
     assert taken() == []

@@ -8,6 +8,7 @@ from raftkafka.broker.requests.client_quotas import CLIENTS_MAX, THROTTLE_MAX_S,
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.metadata.commands import AlterClientQuotas
+from raftkafka.metadata.quotas import PRODUCER_BYTE_RATE, REQUEST_PERCENTAGE
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse
 from raftkafka.model.api.share_fetch import ShareFetch, ShareFetchPartitionResponse, ShareFetchResponse
@@ -202,15 +203,19 @@ async def test_the_shortcut_serves_a_client_only_within_its_own_write_quota(offi
     quota(office, client_id="app", producer=100)
     quota(office, client_id="reports", consumer=100)
     quotas, context = office.quotas, client()
-    assert [quotas.limits_writes(client(each)) for each in ("app", "reports", "other")] == [True, False, False]
-    assert [quotas.has_headroom(context, each) for each in (1_000, 1_001)] == [True, False]
-    quotas.charge(context, 900, 0.0)
-    assert [quotas.has_headroom(context, each) for each in (100, 101)] == [True, False]
+    assert [quotas.applies(client(each), PRODUCER_BYTE_RATE) for each in ("app", "reports", "other")] == [
+        True,
+        False,
+        False,
+    ]
+    assert [quotas.has_headroom(context, PRODUCER_BYTE_RATE, each) for each in (1_000, 1_001)] == [True, False]
+    quotas.charge(context, PRODUCER_BYTE_RATE, 900)
+    assert [quotas.has_headroom(context, PRODUCER_BYTE_RATE, each) for each in (100, 101)] == [True, False]
     assert quotas.on_produce(context, produce(600)) == 5_000
 
 
 async def test_the_time_of_the_shortcut_counts_against_a_request_quota(office):
     office.commit(AlterClientQuotas(user=None, client_id="app", quotas={"request_percentage": 1.0}))
     for has_headroom in (True, False):
-        office.quotas.charge(client(), 0, 0.06)
-        assert office.quotas.has_headroom(client(), 0) is has_headroom
+        office.quotas.charge(client(), REQUEST_PERCENTAGE, 0.06)
+        assert office.quotas.has_headroom(client(), REQUEST_PERCENTAGE, 0) is has_headroom

@@ -266,7 +266,7 @@ def test_all_partitions_of_a_fetch_are_read(version, count):
 def test_tagged_fields_between_structures_are_skipped():
     rows = b"\0\1\0" + b"\0\2\1\7\2ab" + b"\0\3\0"
     cursor = Cursor(memoryview(rows + b"\x09"), 0, flexible=True, elements_max=10)
-    assert ([each[:2] for each in cursor.structures(3, 3)], cursor.int8()) == ([b"\0\1", b"\0\2", b"\0\3"], 9)
+    assert (cursor.structures(3, 3)[1::3], cursor.int8()) == (b"\1\2\3", 9)
     with pytest.raises(ProtocolError):
         Cursor(memoryview(rows[:-1]), 0, flexible=True, elements_max=10).structures(3, 3)
 
