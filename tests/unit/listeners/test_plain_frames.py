@@ -416,7 +416,7 @@ async def test_a_transaction_continues_without_the_dispatch_only_if_nothing_is_t
             node, has_granted=lambda context, operation, kind, name: name == "orders" or obstacle != "right"
         )
         if obstacle == "queued":
-            client.server._connection_context.rounds[0].step.writes._verifying["billing"] = None
+            client.server._connection_context.plain_requests._verifying["billing"] = None
         second = {"mixed": in_transaction(1, 1, 8), "not open": in_transaction(2, 0)}.get(
             obstacle, in_transaction(1, 1)
         )
