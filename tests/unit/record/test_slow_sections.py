@@ -6,7 +6,7 @@ from random import Random
 
 import cramjam
 import pytest
-from raftkafka.broker.requests.plain_writes import UNFOLDED_MAX_BYTES
+from raftkafka.broker.requests.plain_requests import UNFOLDED_MAX_BYTES
 
 from raftkafka.broker.produce.checks import HEAVY_BYTES
 from raftkafka.model.errors import ApiError, CorruptionError
