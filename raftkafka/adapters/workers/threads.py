@@ -29,7 +29,7 @@ class Workers:
 
     def __init__(self, loop: asyncio.AbstractEventLoop, threads: int) -> None:
         self._loop = loop
-        self._threads = Threads(threads)
+        self._threads: Threads[Callable[[], None]] = Threads(threads)
         loop.add_reader(self._threads.fileno(), self._collect)
 
     def submit(self, job: object, callback: Callable[[], None]) -> None:

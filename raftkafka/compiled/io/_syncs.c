@@ -42,6 +42,21 @@ static void start_writing(Sync *sync)
     }
 }
 
+/* Whether the file still has a name, or -1 with errno. */
+static int has_name(int descriptor)
+{
+#ifdef STATX_NLINK
+    /* After a look at a file's times, the kernel updates them at its next write, which makes the next sync dearer. */
+    struct statx links;
+
+    if (statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &links) == 0 && links.stx_mask & STATX_NLINK)
+        return links.stx_nlink > 0;
+#endif
+    struct stat file;
+
+    return fstat(descriptor, &file) == 0 ? file.st_nlink > 0 : -1;
+}
+
 static void sync_all(Sync *sync)
 {
     if (sync->count > 1)
@@ -49,16 +64,15 @@ static void sync_all(Sync *sync)
     if (sync->job.error)
         return;
     for (sync->at = 0; sync->at < sync->count; sync->at++) {
-        struct stat file;
-        int failed;
+        int failed, is_named;
         sync->calls++;
         while ((failed = fdatasync(sync->descriptors[sync->at])) != 0 && errno == EINTR)
             ; /* EINTR is safe to retry; a real failure must never be retried */
-        if (failed || fstat(sync->descriptors[sync->at], &file) != 0) {
+        if (failed || (is_named = has_name(sync->descriptors[sync->at])) < 0) {
             sync->job.error = errno;
             return;
         }
-        if (file.st_nlink == 0) {
+        if (!is_named) {
             sync->descriptors[sync->at] = REMOVED;
             sync->removed++;
         }

@@ -9,15 +9,36 @@ import os
 import signal
 import sys
 import threading
+from unittest.mock import Mock
 
 import pytest
 
 from raftkafka.adapters.disk import sync_threads
-from raftkafka.adapters.disk.sync_threads import SyncThreads
+from raftkafka.adapters.disk.sync_threads import SyncThreads, ThreadWork
 from raftkafka.model.errors import SyncFailedError, UnreadableError
 from tests.support.forks import in_child
 
 needs_compiler = pytest.mark.skipif(not sync_threads.IS_COMPILED, reason="no compiler was there")
+
+
+def awaitable(begin, told) -> ThreadWork:
+    work = ThreadWork()
+
+    def then(failure: BaseException | None) -> None:
+        work.end(failure)
+        told(failure)
+
+    begin(then)
+    return work
+
+
+def run(threads, call, told=lambda _: None) -> ThreadWork:
+    return awaitable(lambda then: threads.run(call, then), told)
+
+
+def sync(threads, files, told=lambda _: None) -> ThreadWork:
+    descriptors, named = zip(*files, strict=True)
+    return awaitable(lambda then: threads.sync(list(descriptors), named, then), told)
 
 
 @pytest.fixture
@@ -37,7 +58,7 @@ async def test_no_more_run_at_once_than_there_are_threads(threads):
         begun.release()
         free.wait(10)
 
-    work = [threads.run(call, lambda failure: None) for _ in range(5)]
+    work = [run(threads, call) for _ in range(5)]
     for _ in range(2):
         assert await asyncio.to_thread(begun.acquire, timeout=10)
     assert len(running) == 2
@@ -49,7 +70,7 @@ async def test_no_more_run_at_once_than_there_are_threads(threads):
 
 async def test_the_loop_is_told_before_who_awaits(threads):
     told: list[object] = []
-    work = threads.run(lambda: None, told.append)
+    work = run(threads, lambda: None, told.append)
     work.add_done_callback(lambda _: told.append("awaited"))
     await work
     assert told[0] is None
@@ -63,22 +84,22 @@ async def test_a_failure_goes_to_both_and_the_thread_lives_on(threads):
         raise error
 
     with pytest.raises(OSError, match="EIO"):
-        await threads.run(fail, told.append)
-    await threads.run(lambda: None, told.append)
+        await run(threads, fail, told.append)
+    await run(threads, lambda: None, told.append)
     assert told == [error, None]
 
 
 async def test_closing_waits_for_what_was_begun():
     threads = SyncThreads(1)
     ended: list[int] = []
-    work = [threads.run(lambda number=number: ended.append(number), lambda failure: None) for number in range(3)]
+    work = [run(threads, lambda number=number: ended.append(number)) for number in range(3)]
     threads.close()
     assert ended == [0, 1, 2]
     await asyncio.gather(*work)
 
 
 async def test_work_cannot_be_called_back(threads):
-    work = threads.run(lambda: None, lambda failure: None)
+    work = run(threads, lambda: None)
     assert not work.cancel()
     await work
 
@@ -112,14 +133,12 @@ def files(tmp_path):
 
 async def test_a_sync_ends_and_is_told_in_order(syncs, files):
     told: list[object] = []
-    work = syncs.sync(
-        files, lambda failure: told.append(("done", failure)), lambda failure: told.append(("then", failure))
-    )
+    work = sync(syncs, files, told.append)
     work.add_done_callback(lambda _: told.append("awaited"))
     assert told == []
     await work
     await asyncio.sleep(0)
-    assert told == [("done", None), ("then", None), "awaited"]
+    assert told == [None, "awaited"]
 
 
 async def test_the_first_failure_is_told_with_its_path_and_nothing_behind_it_is_tried(syncs, files):
@@ -128,12 +147,12 @@ async def test_the_first_failure_is_told_with_its_path_and_nothing_behind_it_is_
     try:
         # Syncing a pipe fails (EINVAL), and so does syncing a closed descriptor.
         with pytest.raises(SyncFailedError, match=f"cannot sync a pipe: {os.strerror(errno.EINVAL)}"):
-            await syncs.sync([files[0], (write, Named("a pipe")), (1 << 20, Named("nothing"))], told.append, None)
+            await sync(syncs, [files[0], (write, Named("a pipe")), (1 << 20, Named("nothing"))], told.append)
     finally:
         os.close(read)
         os.close(write)
     assert isinstance(told[0], SyncFailedError)
-    await syncs.sync(files, told.append, None)
+    await sync(syncs, files, told.append)
     assert told[1:] == [None]
 
 
@@ -142,9 +161,9 @@ async def test_what_somebody_else_removed_is_not_synced(syncs, files, tmp_path):
     (tmp_path / "2").unlink()
     files[0][1].is_closed = True  # this process removed the file itself
     with pytest.raises(UnreadableError, match="cannot sync file 2: it was removed"):
-        await syncs.sync(files, lambda _: None, None)
+        await sync(syncs, files)
     files[2][1].is_closed = True
-    await syncs.sync(files, lambda _: None, None)
+    await sync(syncs, files)
 
 
 @pytest.mark.long
@@ -158,30 +177,30 @@ async def test_a_failure_that_then_hears_is_nobody_elses_to_retrieve(syncs):
 
     problems: list[object] = []
     asyncio.get_running_loop().set_exception_handler(lambda _, context: problems.append(context))
-    syncs.sync([(1 << 20, Named("nothing"))], told.append, then)
+    syncs.sync([1 << 20], [Named("nothing")], then)
     await asyncio.wait_for(ended.wait(), 10)
     gc.collect()
-    assert [str(each) for each in told] == [f"cannot sync nothing: {os.strerror(errno.EBADF)}"] * 2
+    assert [str(each) for each in told] == [f"cannot sync nothing: {os.strerror(errno.EBADF)}"]
     assert problems == []
 
 
 async def test_many_syncs_at_once_end_each_once(syncs, files):
     ended: list[int] = []
-    work = [syncs.sync(files, lambda _, number=number: ended.append(number), None) for number in range(200)]
+    work = [sync(syncs, files, lambda _, number=number: ended.append(number)) for number in range(200)]
     await asyncio.gather(*work)
     assert sorted(ended) == list(range(200))
     for number in range(50):
-        await syncs.sync(files[:1], lambda _, number=number: ended.append(number), None)
+        await sync(syncs, files[:1], lambda _, number=number: ended.append(number))
     assert ended[200:] == list(range(50))
 
 
 async def test_closing_finishes_what_was_begun_and_tells(syncs, files):
     ended: list[BaseException | None] = []
-    work = [syncs.sync(files, ended.append, None) for _ in range(20)]
+    work = [sync(syncs, files, ended.append) for _ in range(20)]
     syncs.close()
     await asyncio.gather(*work)
     assert ended == [None] * 20
-    await syncs.sync(files, ended.append, None)  # runs on a Python thread: the native threads are gone
+    await sync(syncs, files, ended.append)  # runs on a Python thread: the native threads are gone
     assert len(ended) == 21
 
 
@@ -189,7 +208,7 @@ def test_another_loop_may_take_over(syncs, files):
     ended: list[BaseException | None] = []
 
     async def once() -> None:
-        await syncs.sync(files, ended.append, None)
+        await sync(syncs, files, ended.append)
 
     asyncio.run(once())
     asyncio.run(once())
@@ -200,17 +219,17 @@ def test_another_loop_may_take_over(syncs, files):
 @needs_compiler
 async def test_nothing_is_kept_of_a_sync_that_has_ended(files):
     threads = SyncThreads(1)
-    done, then = (lambda _: None), (lambda _: None)
-    await threads.sync(files, done, then)
-    before = sys.getrefcount(done), sys.getrefcount(then)
+    then = Mock()
+    await sync(threads, files, then)
+    before = sys.getrefcount(then)
     for _ in range(50):
-        await threads.sync(files, done, then)
-    assert (sys.getrefcount(done), sys.getrefcount(then)) == before
-    threads.sync(files, done, then)
+        await sync(threads, files, then)
+    assert sys.getrefcount(then) == before
+    sync(threads, files, then)
     threads.close()
     del threads
     gc.collect()
-    assert (sys.getrefcount(done), sys.getrefcount(then)) == before
+    assert sys.getrefcount(then) == before
 
 
 @needs_compiler
@@ -226,11 +245,11 @@ def test_threads_without_the_lock_take_nothing_but_descriptors():
 async def test_signals_are_left_to_the_main_thread(files):
     heard: list[int] = []
     threads = SyncThreads(1)
-    await threads.sync(files, lambda _: None, None)
+    await sync(threads, files)
     asyncio.get_running_loop().add_signal_handler(signal.SIGUSR1, heard.append, 1)
     for _ in range(20):
         os.kill(os.getpid(), signal.SIGUSR1)
-        await threads.sync(files, lambda _: None, None)
+        await sync(threads, files)
     assert heard
     threads.close()
 
@@ -239,7 +258,7 @@ async def test_signals_are_left_to_the_main_thread(files):
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 async def test_a_fork_does_not_wait_for_threads_that_it_does_not_have(files):
     threads = SyncThreads(1)
-    await threads.sync(files, lambda _: None, None)
+    await sync(threads, files)
     inherited = [threads._syncs]
     assert inherited[0] is not None
     child = os.fork()
@@ -261,8 +280,8 @@ async def test_a_fault_of_who_hears_of_one_keeps_nobody_else_from_hearing(syncs,
         raise ZeroDivisionError
 
     for _ in range(5):
-        syncs.sync(files, lambda _: None, faulty)
-        syncs.sync(files, lambda _: None, told.append)
+        sync(syncs, files, faulty)
+        sync(syncs, files, told.append)
     async with asyncio.timeout(20):
         while len(told) + len(reported) < 10:
             await asyncio.sleep(0.001)
@@ -276,8 +295,8 @@ async def test_a_fault_of_who_hears_of_one_keeps_nobody_else_from_hearing(syncs,
 @pytest.mark.long
 @pytest.mark.parametrize("forking", ["loop", "thread"])
 async def test_a_forked_child_ends_and_the_parent_goes_on(syncs, files, forking):
-    await syncs.sync(files, lambda _: None, None)
-    await syncs.run(lambda: None, lambda _: None)
+    await sync(syncs, files)
+    await run(syncs, lambda: None)
 
     def close() -> int:
         syncs.close()
@@ -289,28 +308,28 @@ async def test_a_forked_child_ends_and_the_parent_goes_on(syncs, files, forking)
     else:
         assert await asyncio.to_thread(in_child, close) == 0
     async with asyncio.timeout(20):
-        await syncs.sync(files, lambda _: None, None)
-        await syncs.run(lambda: None, lambda _: None)
+        await sync(syncs, files)
+        await run(syncs, lambda: None)
 
 
 @pytest.mark.long
 async def test_a_forked_child_syncs_with_threads_of_its_own(syncs, files):
     free = threading.Event()
-    under_way = [syncs.run(lambda: free.wait(30), lambda _: None) for _ in range(2)]  # all of the parent's threads
-    under_way.append(syncs.sync(files, lambda _: None, None))
+    under_way = [run(syncs, lambda: free.wait(30)) for _ in range(2)]  # all of the parent's threads
+    under_way.append(sync(syncs, files))
 
-    def sync() -> int:
+    def work() -> int:
         told: list[object] = []
 
         async def both() -> None:
-            await syncs.sync(files, told.append, None)
-            await syncs.run(lambda: None, told.append)
+            await sync(syncs, files, told.append)
+            await run(syncs, lambda: None, told.append)
 
         asyncio.run(both())
         syncs.close()
         return len(told)
 
-    assert await asyncio.to_thread(in_child, sync) == 2
+    assert await asyncio.to_thread(in_child, work) == 2
     free.set()
     async with asyncio.timeout(20):
         await asyncio.gather(*under_way)
