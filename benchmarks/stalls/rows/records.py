@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
+from dataclasses import replace
 from typing import Any
 
 from benchmarks.stalls.contents import adopt_topics, batch, create_topics, list_offsets, produce, writable
-from benchmarks.stalls.links import levels
-from benchmarks.stalls.row import Row, ask, nothing
+from benchmarks.stalls.links import demand, levels
+from benchmarks.stalls.row import Row, ask, in_protocols, nothing
 from benchmarks.stalls.scene import PATIENCE_MS, Scene
 from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartition
 from raftkafka.model.api.fetch import Fetch, FetchPartition
@@ -48,6 +50,31 @@ async def _fetch_twice(scene: Scene) -> list[Fetch]:
     return [await fetch(scene)] * 2
 
 
+async def _fetch_at_the_end(scene: Scene, protocol: str) -> None:
+    """A connection's first request takes the general way, and the next one is a plain frame."""
+    waiting, [link] = await fetch(scene, -1, max_wait_ms=20), await scene.links(protocol, 1)
+    await link.ask(waiting)
+    await scene.measure([(link, [waiting])])
+
+
+async def _one_append_wakes_all(scene: Scene, protocol: str) -> None:
+    """Each consumer waits at the end of 100 partitions, and all get the same record."""
+    partition = await new_partition(scene)
+    await scene.operator.ask_all([produce([partition], batch(scene))] * 2)
+    others = await fetch(scene, -1, max_wait_ms=PATIENCE_MS)
+    end = (await scene.operator.ask(list_offsets([partition], -1)))["partitions"][0]["offset"]
+    waiting = replace(others, partitions=(*others.partitions[:99], FetchPartition(**partition, fetch_offset=end)))
+    links = await scene.links(protocol, scene.crowd)
+    await asyncio.gather(*[link.ask(replace(waiting, max_wait_ms=0)) for link in links])
+    frame = links[0].encode(waiting)
+    fetching = asyncio.gather(*[link.exchange([frame]) for link in links])
+    await scene.rest()
+    demand(not fetching.done(), "the fetches do not wait")
+    async with scene.measured():
+        await scene.operator.ask(produce([partition], batch(scene)))
+        await fetching
+
+
 def delete_records(scene: Scene) -> DeleteRecords:
     return DeleteRecords(partitions=each(scene, DeleteRecordsPartition, offset=-1), timeout_ms=PATIENCE_MS)
 
@@ -82,6 +109,7 @@ def _per_partition(variant: str, **row: Any) -> list[Row]:
         *ask(Fetch, _fetch_twice, variant, check=lambda s, got: all(values(got[-1:], "records")), **row),
         *ask(Fetch, lambda s: fetch(s, session_epoch=0), named("new session"), **row),
         *ask(Fetch, lambda s: fetch(s, -1, max_wait_ms=100), named("waits in vain"), **row),
+        *in_protocols(Fetch, _fetch_at_the_end, named("plain frame"), **(row | {"only": "kafka"})),
         *ask(ListOffsets, lambda s: list_offsets(s.partitions()), variant, **row),
         *ask(
             ListOffsets,
@@ -112,6 +140,7 @@ ROWS = [
     *_per_partition(""),
     *ask(Produce, _large_produce, "95 MB", items=lambda s: s.size // 100),
     *ask(Fetch, _backlog, "50 MB", items=nothing, check=lambda s, got: len(*values(got, "records")) >= 4_000 * s.size),
+    *in_protocols(Fetch, _one_append_wakes_all, "one append wakes all clients", only="kafka"),
     *ask(DescribeProducers, _many_producers, "of one partition"),
     *_per_partition("one topic", only="kafka", needs=("wide",)),
 ]
