@@ -19,6 +19,7 @@ from raftkafka.broker.controller.heartbeats import Heartbeats
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.fetch import request as fetch_request
 from raftkafka.broker.groups.classic_groups import ClassicGroups
+from raftkafka.broker.handlers import plain_fetch
 from raftkafka.broker.logs.found_logs import FoundLogs
 from raftkafka.broker.membership.registration import Registration
 from raftkafka.broker.partitions.partition import Partition
@@ -214,11 +215,23 @@ def apply_twice() -> Bug:
 
 def serve_beyond_the_watermark() -> Bug:
     """Consumers read what is not committed."""
-    return _replaced(
-        LeaderState,
-        "hw_serves_consumers",
-        lambda _: lambda self: setattr(self._state, "high_watermark", self._state.log_end_offset) or True,
-    )
+
+    def commits_all(state: Any) -> bool:
+        state.high_watermark = state.log_end_offset
+        return True
+
+    def on_the_plain_way(original: Any) -> Any:
+        return lambda state, *row: original(state, *row) and commits_all(state)
+
+    @contextlib.contextmanager
+    def both() -> Iterator[None]:
+        with (
+            _replaced(LeaderState, "hw_serves_consumers", lambda _: lambda self: commits_all(self._state)),
+            _replaced(plain_fetch, "may_read_tail", on_the_plain_way),
+        ):
+            yield
+
+    return both()
 
 
 def truncate_nothing() -> Bug:
