@@ -44,12 +44,32 @@ class Backlog:
             scheduler = turns()
             scheduler.wake(scheduler.job(), self._work)
 
+    def add_brief(self, step: Callable[[], object]) -> None:
+        """Run a short step that never pauses: at once if no other is due and the turn has time left, or else soon."""
+        if self._is_working:
+            self._steps.append(step)
+            return
+        self._is_working, scheduler = True, turns()
+        try:
+            if not scheduler.run_if_time_left(step):
+                self._steps.append(step)
+        except Exception as error:  # noqa: BLE001 - the caller may have further steps
+            _report(error)
+        if self._steps:
+            scheduler.wake(scheduler.job(), self._work)
+        else:
+            self._is_working = False
+
     def _work(self) -> None:
         while self._steps:
             try:
                 self._steps.popleft()()
             except Exception as error:  # noqa: BLE001 - as with a callback of the loop, later steps still run
-                asyncio.get_running_loop().call_exception_handler({"message": "a step failed", "exception": error})
+                _report(error)
             if self._steps:
                 pause()
         self._is_working = False
+
+
+def _report(error: Exception) -> None:
+    asyncio.get_running_loop().call_exception_handler({"message": "a step failed", "exception": error})

@@ -72,7 +72,7 @@ def plan_commit(
             refusal = why_not(topic, each)
             if refusal is _NONE:
                 reaches_group = True
-                if metadata and _is_too_long(metadata, metadata_max_bytes):
+                if metadata and is_too_long(metadata, metadata_max_bytes):
                     refusal = _TOO_LARGE
             answers.append(api.OffsetCommitPartitionResponse(partition=each.partition, error_code=refusal))
             if refusal is _NONE:
@@ -91,12 +91,17 @@ def plan_commit(
 
 
 def refused_commit(request: api.OffsetCommit, code: ErrorCode) -> api.OffsetCommitResponse:
-    """The same error for every partition."""
-    return plan_commit(request, lambda *_: code, topic_ids={}, metadata_max_bytes=0, now_ms=TimestampMs(0)).stored(
-        _NONE
-    )
+    """The same code for every partition. With NONE, it is the response to a commit that was stored whole. May pause."""
+    topics: list[api.OffsetCommitTopicResponse] = []
+    for topic in sliced(request.topics):
+        rows = [
+            api.OffsetCommitPartitionResponse(partition=each.partition, error_code=code)
+            for each in sliced_rows(topic.partitions)
+        ]
+        topics.append(api.OffsetCommitTopicResponse(name=topic.name, partitions=tuple(rows)))
+    return api.OffsetCommitResponse(topics=tuple(topics))
 
 
-def _is_too_long(metadata: str, limit: int) -> bool:
+def is_too_long(metadata: str, limit: int) -> bool:
     """Despite its name, Kafka's `offset.metadata.max.bytes` counts Java's characters, which are UTF-16 code units."""
     return len(metadata.encode("utf-16-le")) // 2 > limit or len(metadata.encode()) > STRING_MAX_BYTES

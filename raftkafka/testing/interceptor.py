@@ -7,7 +7,7 @@ own clients pass unchanged and unrecorded. While an API has no fault, its reques
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -15,16 +15,20 @@ from raftkafka.broker.requests.plain_requests import FailedRows, Served
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.broker.shares.share_partition import SharePartition
+from raftkafka.group.commits import refused_commit
+from raftkafka.group.records import OffsetRecord
 from raftkafka.listeners.clients.context import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
+from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetCommitPartition, OffsetCommitTopic
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.groups import FindCoordinator
 from raftkafka.model.api.partitions import CreatePartitions
 from raftkafka.model.api.produce import ProduceResponse
 from raftkafka.model.api.topics import CreateTopics
 from raftkafka.model.context import RequestContext
-from raftkafka.model.errors import ApiError
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.slices import unpaused
 from raftkafka.share.spans import Span
 from raftkafka.testing.faults.injection import Injection
 from raftkafka.testing.faults.plan import FaultPlan
@@ -83,6 +87,21 @@ class NodeInterceptor:
             return lambda _: None
         self.narrator.asked(context, request)
         return lambda failed: self.narrator.answered(context, request, ProduceResponse(partitions=failed))
+
+    def committed(self, context: RequestContext, records: Sequence[OffsetRecord], code: ErrorCode) -> None:
+        if _is_own(context):
+            return
+        topics = [
+            OffsetCommitTopic(
+                name=each.topic,
+                partitions=(OffsetCommitPartition(partition=each.partition, committed_offset=each.value.offset),),
+            )
+            for each in records
+            if each.value is not None
+        ]
+        request = OffsetCommit(group_id=records[0].group_id, topics=tuple(topics))
+        with unpaused():
+            self.narrator.answered(context, request, refused_commit(request, code))
 
     async def stop(self) -> None:
         """Drop the responses that are still waiting."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Generic, TypeVar
 
@@ -12,20 +13,40 @@ from raftkafka.model.errors import ErrorCode
 _T = TypeVar("_T")
 
 
-class Awaited(Generic[_T]):
-    """`respond` makes the `answer` from the outcome of the commit, and may pause."""
+class CommitWait(ABC):
+    """Ends with the outcome of the commit, or after `timeout_s`."""
 
-    __slots__ = ("_respond", "_timeouts", "answer")
+    __slots__ = ("_timeouts",)
 
-    def __init__(self, respond: Callable[[ErrorCode], _T], timeouts: Timeouts, timeout_s: float) -> None:
-        self.answer: Pending[_T] = Pending()
-        self._respond = respond
+    def __init__(self, timeouts: Timeouts, timeout_s: float) -> None:
         self._timeouts = timeouts
         timeouts.add(self, timeout_s)
 
     def settle(self, code: ErrorCode) -> None:
         """Only the first outcome counts."""
-        if self._timeouts.deadlines.pop(self, None) is None or self.answer.cancelled():
+        if self._timeouts.deadlines.pop(self, None) is not None:
+            self._finish(code)
+
+    def expire(self) -> None:
+        """The records may still be committed, so the client gets a retriable error (I18)."""
+        self.settle(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+
+    @abstractmethod
+    def _finish(self, code: ErrorCode) -> None: ...
+
+
+class Awaited(CommitWait, Generic[_T]):
+    """`respond` makes the `answer` from the outcome of the commit, and may pause."""
+
+    __slots__ = ("_respond", "answer")
+
+    def __init__(self, respond: Callable[[ErrorCode], _T], timeouts: Timeouts, timeout_s: float) -> None:
+        self.answer: Pending[_T] = Pending()
+        self._respond = respond
+        CommitWait.__init__(self, timeouts, timeout_s)
+
+    def _finish(self, code: ErrorCode) -> None:
+        if self.answer.cancelled():
             return
         try:
             response = self._respond(code)
@@ -33,7 +54,3 @@ class Awaited(Generic[_T]):
             self.answer.set_exception(error)
         else:
             self.answer.set_result(response)
-
-    def expire(self) -> None:
-        """The records may still be committed, so the client gets a retriable error (I18)."""
-        self.settle(ErrorCode.COORDINATOR_NOT_AVAILABLE)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -32,7 +32,7 @@ from raftkafka.group.effects import Client
 from raftkafka.group.group import Group
 from raftkafka.group.live_topics import LiveTopics
 from raftkafka.group.loading import LoadedGroups
-from raftkafka.group.records import GroupLogRecord
+from raftkafka.group.records import GroupLogRecord, OffsetRecord
 from raftkafka.group.share.membership import ShareMembership
 from raftkafka.group.table import GroupTable
 from raftkafka.model.api import group_members
@@ -283,25 +283,27 @@ class GroupShard:
         """`rows` are the plan's records. With a `producer` (id and epoch), they take effect when its transaction
         commits. For `knows_epochs`, see `why_not_commit`.
         """
-        if request.generation_id >= 0 and self.parts.groups.get(request.group_id) is None:
-            return plan.refused(ErrorCode.ILLEGAL_GENERATION)
-        try:
-            group = self.parts.group(request.group_id)
-        except ApiError as refusal:
-            return plan.refused(refusal.code)
-        in_transaction = producer is not None
-        if isinstance(membership := group.membership, ConsumerMembership):
-            error = why_not_commit(
-                membership,
-                request,
-                plan.records,
-                self._topics,
-                in_transaction=in_transaction,
-                knows_epochs=knows_epochs,
-            )
-        elif isinstance(membership, ShareMembership):
-            error = ErrorCode.GROUP_ID_NOT_FOUND
-        else:
+        group = self.admit_commit(request, plan.records, producer is not None, knows_epochs)
+        if isinstance(group, ErrorCode):
+            return plan.refused(group)
+        if not plan.records:
+            return plan.stored(_NONE)
+        answer, settle = self.log.awaited(plan.stored, timeout_s=self.parts.commit_timeout_s)
+        self.offsets.commit(group, plan.records, rows, producer, settle)
+        return answer
+
+    def admit_commit(
+        self, request: OffsetCommit, records: Sequence[OffsetRecord], in_transaction: bool, knows_epochs: bool
+    ) -> Group | ErrorCode:
+        """The group, if it allows the commit. Nothing may pause between this call and the append."""
+        if (group := self.parts.groups.get(request.group_id)) is None:
+            if request.generation_id >= 0:
+                return ErrorCode.ILLEGAL_GENERATION
+            try:
+                group = self.parts.group(request.group_id)
+            except ApiError as refusal:
+                return refusal.code
+        if isinstance(membership := group.membership, ClassicMembership):
             error = membership.may_commit(
                 request.member_id,
                 request.group_instance_id,
@@ -309,13 +311,13 @@ class GroupShard:
                 now=self.parts.now(),
                 in_transaction=in_transaction,
             )
-        if error is not _NONE:
-            return plan.refused(error)
-        if not plan.records:
-            return plan.stored(_NONE)
-        answer, settle = self.log.awaited(plan.stored, timeout_s=self.parts.commit_timeout_s)
-        self.offsets.commit(group, plan.records, rows, producer, settle)
-        return answer
+        elif isinstance(membership, ConsumerMembership):
+            error = why_not_commit(
+                membership, request, records, self._topics, in_transaction=in_transaction, knows_epochs=knows_epochs
+            )
+        else:
+            error = ErrorCode.GROUP_ID_NOT_FOUND
+        return group if error is _NONE else error
 
     def outdated_commits(self, request: OffsetCommit) -> IsOutdated | None:
         """Only a consumer group knows the ids of the topics that a member reads."""

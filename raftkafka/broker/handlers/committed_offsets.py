@@ -23,7 +23,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.group.commits import CommitPlan, refused_commit
 from raftkafka.group.consumer.commits import IsOutdated
 from raftkafka.metadata.decide import restoring_topics
-from raftkafka.metadata.image import Image
+from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
     OffsetCommitPartition,
@@ -43,7 +43,7 @@ from raftkafka.model.api.transactions import TxnOffsetCommit, TxnOffsetCommitRes
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
-from raftkafka.model.ids import NO_OFFSET, NO_TOPIC_ID
+from raftkafka.model.ids import NO_OFFSET, NO_TOPIC_ID, PartitionIndex, TopicId
 from raftkafka.model.slices import sliced
 
 ANSWER_MAX_CHARS: Final = 8 << 20
@@ -257,14 +257,21 @@ def _why_not(
     image: Image, is_outdated: IsOutdated | None, topic: OffsetCommitTopic, each: OffsetCommitPartition
 ) -> ErrorCode:
     known = image.topic_by_name(topic.name)
-    if topic.topic_id != NO_TOPIC_ID and (known is None or known.topic_id != topic.topic_id):
+    return why_not_offset(known, topic.topic_id, is_outdated, each.partition, each.committed_offset)
+
+
+def why_not_offset(
+    known: Topic | None, asked_id: TopicId, is_outdated: IsOutdated | None, partition: PartitionIndex, offset: int
+) -> ErrorCode:
+    """Whether an offset may be committed in the `known` topic. `asked_id` is the topic's id in the request, if any."""
+    if asked_id != NO_TOPIC_ID and (known is None or known.topic_id != asked_id):
         # The topic was deleted, even if a new one has its name.
         return ErrorCode.UNKNOWN_TOPIC_ID
-    if known is None or not 0 <= each.partition < len(known.partitions) or restoring_topics.is_restoring(known):
+    if known is None or not 0 <= partition < len(known.partitions) or restoring_topics.is_restoring(known):
         return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    if is_outdated is not None and topic.topic_id == NO_TOPIC_ID and is_outdated(known.topic_id, each.partition):
+    if is_outdated is not None and asked_id == NO_TOPIC_ID and is_outdated(known.topic_id, partition):
         return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    return _NONE if each.committed_offset > NO_OFFSET else ErrorCode.INVALID_REQUEST
+    return _NONE if offset > NO_OFFSET else ErrorCode.INVALID_REQUEST
 
 
 def routes(services: Services) -> Routes:

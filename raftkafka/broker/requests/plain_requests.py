@@ -14,10 +14,12 @@ from raftkafka.broker.partitions.replicas import Targets
 from raftkafka.broker.produce.commits import PendingProduces
 from raftkafka.broker.requests.client_quotas import ClientQuotas
 from raftkafka.broker.requests.services import Routes, Services
+from raftkafka.group.records import OffsetRecord
 from raftkafka.model.api import Request
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import ProducePartitionResponse
 from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclOperation, AclResourceType
 from raftkafka.record.compression import Workspace
 
@@ -48,6 +50,10 @@ class PlainWatcher(Protocol):
 
     def fetched(self, context: RequestContext, in_session: Fetch | None, served: Served) -> None:
         """A fetch is answered. `in_session` is its request, unless it has no session."""
+        ...
+
+    def committed(self, context: RequestContext, records: Sequence[OffsetRecord], code: ErrorCode) -> None:
+        """An OffsetCommit is answered, with the same code for all its offsets. This must not pause."""
         ...
 
 

@@ -140,8 +140,7 @@ class Readiness:
             return self._for_metadata(request, is_kafka, names_unknown, passed)
         if kind is AlterConfigs or kind is DescribeConfigs:
             return self._for_configs(request) if passed < _CAUGHT_UP and self._catch_up.may_help else None
-        if kind is OffsetCommit and request.generation_id < 0 and passed < _CAUGHT_UP and self._may_be_behind:
-            # A tool may have just recreated the topic, and its offset would go to the old one.
+        if kind is OffsetCommit and passed < _CAUGHT_UP and self.holds_commit(request):
             return self._caught_up()
         places: list[TopicIdPartition | None] = []
         if kind in _FOR_LEADERS:
@@ -162,9 +161,9 @@ class Readiness:
             return self._opened(pending)
         return None
 
-    @property
-    def _may_be_behind(self) -> bool:
-        return self._catch_up.has_unapplied and self._catch_up.may_help
+    def holds_commit(self, request: OffsetCommit) -> bool:
+        """Whether a commit waits for metadata: a tool may have just recreated the topic, and would write to the old one."""
+        return request.generation_id < 0 and self._catch_up.has_unapplied and self._catch_up.may_help
 
     def _at_start(self, request: Request, is_kafka: bool) -> Wait | None:
         """Kafka's protocol has no error for a starting node. Even ApiVersions waits, because it reports the features."""

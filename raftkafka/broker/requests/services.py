@@ -24,6 +24,7 @@ from raftkafka.broker.transactions.producer_ids import ProducerIds
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.backup_steps import BackupStep
+from raftkafka.model.api.committed_offsets import OffsetCommit
 from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.context import RequestContext
@@ -75,6 +76,8 @@ class Services:
     """Whether the partitions of this node match the current metadata."""
     has_started: Callable[[], bool]
     """Whether the current metadata lists this node, and the node may lead."""
+    holds_commit: Callable[[OffsetCommit], bool]
+    """As `Readiness.holds_commit`."""
     confirm_metadata: Callable[[], Awaitable[bool]]
     """As `CatchUp.confirm`."""
     probe: Probe

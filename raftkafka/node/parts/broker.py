@@ -122,6 +122,7 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
         is_current=lambda: replication.reconciler.is_current,
         unopened=replication.reconciler.failed,
         has_started=lambda: readiness.has_started,
+        holds_commit=readiness.holds_commit,
         confirm_metadata=catch_up.confirm,
         probe=given.probe,
         clock=given.clock,

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from raftkafka.listeners.clients.plain.round import Step
 from raftkafka.model.api import Request
+from raftkafka.model.api.committed_offsets import OffsetCommit
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import Produce
 from raftkafka.wire.session import Incoming
@@ -65,6 +66,18 @@ def _native_fetch(frames: PlainFrames) -> Taker:
     return NativeFetchTaker(frames)
 
 
+def _kafka_commit(frames: PlainFrames) -> Taker:
+    from raftkafka.listeners.clients.plain.commit import KafkaCommitTaker
+
+    return KafkaCommitTaker(frames)
+
+
+def _native_commit(frames: PlainFrames) -> Taker:
+    from raftkafka.listeners.clients.plain.commit import NativeCommitTaker
+
+    return NativeCommitTaker(frames)
+
+
 Makers = Mapping[int, Callable[["PlainFrames"], Taker | None]]
-KAFKA: Final[Makers] = {Produce.api_key: _produce, Fetch.api_key: _kafka_fetch}
-NATIVE: Final[Makers] = {Fetch.api_key: _native_fetch}
+KAFKA: Final[Makers] = {Produce.api_key: _produce, Fetch.api_key: _kafka_fetch, OffsetCommit.api_key: _kafka_commit}
+NATIVE: Final[Makers] = {Fetch.api_key: _native_fetch, OffsetCommit.api_key: _native_commit}

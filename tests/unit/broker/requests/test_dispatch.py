@@ -51,6 +51,7 @@ async def dispatch(world) -> Dispatch:
         has_lease=lambda: True,
         is_current=lambda: True,
         has_started=lambda: True,
+        holds_commit=lambda _: False,
         confirm_metadata=lambda: asyncio.sleep(0, True),
         probe=world.probe,
         clock=world.clock,
