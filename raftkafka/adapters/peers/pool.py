@@ -17,7 +17,7 @@ from ssl import SSLContext
 from typing import Final
 
 from raftkafka.adapters.peers.connection import PeerConnection
-from raftkafka.adapters.peers.patient_timeout import EXTENSION_MAX_S, PatientTimeout
+from raftkafka.adapters.peers.patient_timeout import EXTENSION_MAX_S, PatientTimeout, Timeouts
 from raftkafka.adapters.peers.sliced_connection import SlicedConnection
 from raftkafka.broker.requests.dispatch import READS
 from raftkafka.client.connection.connection import (
@@ -80,7 +80,8 @@ class NodePeers:
         self._vouches_for = vouches_for
         self._node_id = node_id
         self._tls = tls
-        self._slack_s = slack_s
+        self._loop = asyncio.get_running_loop()
+        self._timeouts = Timeouts(slack_s)
         self._secret = cluster_secret
         self._cluster_id = cluster_id
         self._resolve = resolve
@@ -96,37 +97,32 @@ class NodePeers:
         """See `ports.peer.Peers.request`. An error in place of a response is raised as ApiError."""
         # Their senders repeat these anyway, and a check would only delay them.
         is_periodic = purpose.startswith(FETCH) or type(request) is BrokerHeartbeat
+        checks = not is_periodic
+        may_repeat = checks and type(request).__name__ in READS
         try:
-            async with self._timeout(node_id, timeout_s):
-                connection = await self._connection(node_id, purpose, checks=not is_periodic)
-                try:
-                    return await self._send(connection, request, timeout_s)
-                except ConnectionClosedError:
-                    if type(request).__name__ not in READS or is_periodic:
+            with PatientTimeout(self._timeouts, node_id, timeout_s):
+                while True:
+                    connection = self._usable(node_id, purpose, checks=checks) or await self._connect(node_id, purpose)
+                    sent_at = self._loop.time()
+                    try:
+                        return await connection.request(request, timeout_s=timeout_s + EXTENSION_MAX_S)
+                    except ConnectionClosedError:
+                        if not may_repeat:
+                            raise
+                        may_repeat = checks = False
+                    except (asyncio.CancelledError, RequestTimedOutError):
+                        self._abort_if_silent(connection, sent_at, timeout_s)
                         raise
-                return await self._send(await self._connection(node_id, purpose), request, timeout_s)
         except TimeoutError as error:
             raise PeerUnavailableError(f"node {node_id} did not answer within {timeout_s:g} s") from error
         except (ConnectionFailedError, ConnectionClosedError, RequestTimedOutError) as error:
             raise PeerUnavailableError(f"node {node_id}: {error}") from error
 
-    async def _send(self, connection: Connection, request: Request, timeout_s: float) -> Response:
-        sent_at = asyncio.get_running_loop().time()
-        try:
-            return await connection.request(request, timeout_s=timeout_s + EXTENSION_MAX_S)
-        except (asyncio.CancelledError, RequestTimedOutError):
-            # uvloop's clock counts whole milliseconds, so the previous response often has the same time.
-            if connection.last_received_at <= sent_at and self._overdue(sent_at, timeout_s):
-                # No byte has arrived since the request, so the node may be suspended. Reconnect to find out.
-                connection.abort()
-            raise
-
-    def _timeout(self, node_id: NodeId, base_s: float) -> PatientTimeout:
-        return PatientTimeout(base_s, lambda: self._slack_s(node_id))
-
-    @staticmethod
-    def _overdue(sent_at: float, timeout_s: float) -> bool:
-        return asyncio.get_running_loop().time() - sent_at >= timeout_s / 2
+    def _abort_if_silent(self, connection: Connection, sent_at: float, timeout_s: float) -> None:
+        """If no byte has arrived since an overdue request, the node may be suspended. Reconnect to find out."""
+        # uvloop's clock counts whole milliseconds, so the previous response often has the same time.
+        if connection.last_received_at <= sent_at and self._loop.time() - sent_at >= timeout_s / 2:
+            connection.abort()
 
     async def probe(self, node_id: NodeId, *, timeout_s: float) -> bool:
         """Return True if the node answers ApiVersions on a new connection in time.
@@ -138,7 +134,7 @@ class NodePeers:
             return False
         connection: Connection | None = None
         try:
-            async with self._timeout(node_id, timeout_s):
+            with PatientTimeout(self._timeouts, node_id, timeout_s):
                 longest_s = timeout_s + EXTENSION_MAX_S
                 connection = await Connection.open(
                     *address,
@@ -161,6 +157,7 @@ class NodePeers:
 
     async def close(self) -> None:
         self._closed = True
+        self._timeouts.close()
         peers, self._connections = list(self._connections.values()), {}
         for peer in peers:
             if peer.opening is not None:
@@ -169,7 +166,18 @@ class NodePeers:
             if peer.connection is not None:
                 peer.connection.abort()
 
-    async def _connection(self, node_id: NodeId, name: str, *, checks: bool = False) -> Connection:
+    def _usable(self, node_id: NodeId, name: str, *, checks: bool) -> Connection | None:
+        """The connection, if a request may go out on it at once."""
+        peer = self._connections.get((node_id, name))
+        if peer is None or (connection := peer.connection) is None or connection.closed or peer.opening is not None:
+            return None
+        if peer.address != self._resolve(node_id) or self._is_foreign(node_id):
+            return None
+        if checks and self._loop.time() - connection.last_received_at >= IDLE_S and not connection.in_flight:
+            return None
+        return connection
+
+    async def _connect(self, node_id: NodeId, name: str) -> Connection:
         if self._closed:
             raise ConnectionClosedError("this node is stopping")
         address = self._resolve(node_id)
@@ -178,11 +186,6 @@ class NodePeers:
         if self._is_foreign(node_id):
             raise ConnectionFailedError("it has another history of the cluster")
         peer = self._connections.setdefault((node_id, name), _PeerConnection())
-        connection = peer.connection
-        if connection is not None and not connection.closed and peer.address == address and peer.opening is None:
-            silent_s = asyncio.get_running_loop().time() - connection.last_received_at
-            if silent_s < IDLE_S or connection.in_flight or not checks:
-                return connection
         if name.startswith(FETCH) and not self._vouches_for(node_id):
             raise ConnectionFailedError("its history is not known yet")
         if peer.opening is None:
@@ -203,7 +206,7 @@ class NodePeers:
     async def _open(
         self, peer: _PeerConnection, kind: type[Connection], node_id: NodeId, address: tuple[str, int]
     ) -> Connection:
-        loop = asyncio.get_running_loop()
+        loop = self._loop
         try:
             if (
                 peer.connection is not None
@@ -230,7 +233,7 @@ class NodePeers:
     async def _answers(self, connection: Connection, node_id: NodeId) -> bool:
         timeout_s = self._connect_timeout_s
         try:
-            async with self._timeout(node_id, timeout_s):
+            with PatientTimeout(self._timeouts, node_id, timeout_s):
                 await connection.request(ApiVersions(), timeout_s=timeout_s + EXTENSION_MAX_S)
         except (TimeoutError, ConnectionClosedError, RequestTimedOutError, ApiError):
             return False
@@ -238,7 +241,7 @@ class NodePeers:
 
     async def _log_in(self, kind: type[Connection], node_id: NodeId, host: str, port: int) -> Connection:
         try:
-            async with self._timeout(node_id, self._connect_timeout_s):
+            with PatientTimeout(self._timeouts, node_id, self._connect_timeout_s):
                 return await kind.open(
                     host,
                     port,

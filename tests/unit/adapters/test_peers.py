@@ -229,14 +229,14 @@ async def test_a_node_that_stops_answering_is_connected_to_anew(node, connect):
 async def test_a_response_in_the_millisecond_of_the_request_is_no_sign_of_life(node, connect, monkeypatch):
     peers = connect(node.port)
     await peers.request(OTHER, DescribeCluster(), timeout_s=PATIENCE_S)
-    connection = await peers._connection(OTHER, "control")
+    connection = await peers._connect(OTHER, "control")
     with monkeypatch.context() as patch:
         patch.setattr(asyncio.get_running_loop(), "time", lambda: connection.last_received_at)
         asking = asyncio.create_task(peers.request(OTHER, DescribeQuorum(), timeout_s=0.05))
         await asyncio.sleep(0)
     with pytest.raises(PeerUnavailableError):
         await asking
-    assert await peers._connection(OTHER, "control") is not connection
+    assert peers._usable(OTHER, "control", checks=False) is None
 
 
 async def test_closing_ends_those_who_wait(frozen_port, connect):
