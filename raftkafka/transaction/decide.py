@@ -121,15 +121,8 @@ def add(
     if known.state is _S.ONGOING:
         if partitions <= known.partitions:
             return Decision()
-        return Decision(store=replace(known, partitions=known.partitions | partitions, updated_ms=now_ms))
-    begun = replace(
-        known,
-        state=_S.ONGOING,
-        partitions=partitions,
-        started_ms=now_ms,
-        updated_ms=now_ms,
-        client_version=client_version,
-    )
+        return Decision(store=known.in_state(_S.ONGOING, now_ms, partitions=known.partitions | partitions))
+    begun = known.in_state(_S.ONGOING, now_ms, partitions=partitions, started_ms=now_ms, client_version=client_version)
     return Decision(store=begun)
 
 
@@ -170,8 +163,8 @@ def end(
         return abort(known, new_id=new_id, now_ms=now_ms)
     if known.state is not _S.ONGOING:
         return Decision(error=_E.INVALID_TXN_STATE)
-    prepared = replace(known, state=_S.PREPARE_COMMIT if commits else _S.PREPARE_ABORT, updated_ms=now_ms)
-    return _raised(prepared, new_id) if raises_epoch else Decision(store=replace(prepared, client_version=0))
+    prepared = known.in_state(_S.PREPARE_COMMIT if commits else _S.PREPARE_ABORT, now_ms, client_version=0)
+    return _raised(prepared, new_id) if raises_epoch else Decision(store=prepared)
 
 
 def abort(known: Transaction, *, new_id: ProducerId | None, now_ms: TimestampMs) -> Decision:
@@ -179,7 +172,7 @@ def abort(known: Transaction, *, new_id: ProducerId | None, now_ms: TimestampMs)
 
     After a timeout the producer can go on: EndTxn (an abort that raises the epoch) and InitProducerId tell it the new epoch.
     """
-    return _raised(replace(known, state=_S.PREPARE_ABORT, updated_ms=now_ms), new_id)
+    return _raised(known.in_state(_S.PREPARE_ABORT, now_ms), new_id)
 
 
 def _is_before(known: Transaction, producer_id: int, epoch: int) -> bool:
@@ -231,13 +224,8 @@ def is_expired(known: Transaction, *, now_ms: TimestampMs, expiration_ms: int) -
 def completed(known: Transaction, *, now_ms: TimestampMs) -> Transaction:
     """The state after every partition has its marker."""
     assert known.state.is_decided
-    done = replace(
-        known,
-        state=_S.COMPLETE_COMMIT if known.state is _S.PREPARE_COMMIT else _S.COMPLETE_ABORT,
-        partitions=frozenset(),
-        started_ms=NO_TIMESTAMP,
-        updated_ms=now_ms,
-    )
+    state = _S.COMPLETE_COMMIT if known.state is _S.PREPARE_COMMIT else _S.COMPLETE_ABORT
+    done = known.in_state(state, now_ms, partitions=frozenset(), started_ms=NO_TIMESTAMP)
     if known.next_producer_id == NO_PRODUCER_ID:
         return done
     return replace(

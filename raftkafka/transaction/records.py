@@ -6,14 +6,14 @@ without a value is a tombstone.
 
 from __future__ import annotations
 
-from struct import Struct
+from struct import Struct, pack
 from typing import Final
 
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_PRODUCER_ID, PartitionIndex, ProducerId, TimestampMs
-from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer
-from raftkafka.model.slices import sliced
+from raftkafka.model.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer, unsigned_varint
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.transaction.transaction import TopicPartitionTuple, Transaction, TransactionState, by_topic
 
 KEY_VERSION: Final = 0
@@ -65,10 +65,10 @@ def _encode_value(value: Transaction) -> bytes:
     writer.raw(_HEAD.pack(value.producer_id, value.producer_epoch, value.timeout_ms, value.state))
     topics = by_topic(value.partitions)
     writer.count(None if value.state is TransactionState.EMPTY else len(topics))
-    for topic, partitions in sliced(topics):
-        writer.string(topic)
-        writer.int32s(partitions)
-        writer.raw(_NO_TAGS)
+    for topic, partitions in sliced_rows(topics):
+        name, count = topic.encode(), len(partitions)
+        indexes = pack(f">{count}i", *partitions)
+        writer.parts += unsigned_varint(len(name) + 1), name, unsigned_varint(count + 1), indexes, _NO_TAGS
     writer.raw(_TIMES.pack(value.updated_ms, value.started_ms))
     tagged = {}
     if value.previous_producer_id != NO_PRODUCER_ID:

@@ -6,24 +6,25 @@ Layer 1, pure. The states and their numbers are those of Apache Kafka, because t
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection
 from enum import IntEnum
+from typing import Final
 
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_PRODUCER_ID, NO_TIMESTAMP, PartitionIndex, ProducerId, TimestampMs
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import sliced_rows
 
 TopicPartitionTuple = tuple[str, PartitionIndex]
 """A topic's name and one of its partitions."""
 
 
-def by_topic(places: Iterable[TopicPartitionTuple]) -> list[tuple[str, tuple[PartitionIndex, ...]]]:
+def by_topic(places: Collection[TopicPartitionTuple]) -> list[tuple[str, tuple[PartitionIndex, ...]]]:
     """The topics with their partitions, both sorted. May pause."""
     topics: dict[str, list[PartitionIndex]] = {}
-    for topic, partition in sliced(places):
+    for topic, partition in sliced_rows(list(places)):
         topics.setdefault(topic, []).append(partition)
-    return [(topic, tuple(sorted(topics[topic]))) for topic in sliced(sorted(topics))]
+    return [(topic, tuple(sorted(topics[topic]))) for topic in sliced_rows(sorted(topics))]
 
 
 class TransactionState(IntEnum):
@@ -43,7 +44,10 @@ class TransactionState(IntEnum):
     @property
     def is_decided(self) -> bool:
         """The outcome is known, and not every partition has its marker yet."""
-        return self in (TransactionState.PREPARE_COMMIT, TransactionState.PREPARE_ABORT)
+        return self in _DECIDED
+
+
+_DECIDED: Final = (TransactionState.PREPARE_COMMIT, TransactionState.PREPARE_ABORT)
 
 
 @frozen
@@ -71,3 +75,28 @@ class Transaction:
     def raises_epoch(self) -> bool:
         """Whether the end of the transaction raised the epoch."""
         return self.client_version >= EPOCH_PER_TRANSACTION
+
+    def in_state(
+        self,
+        state: TransactionState,
+        now_ms: TimestampMs,
+        *,
+        partitions: frozenset[TopicPartitionTuple] | None = None,
+        started_ms: TimestampMs | None = None,
+        client_version: int | None = None,
+    ) -> Transaction:
+        """The next state of the same producer. None keeps a field. `dataclasses.replace` takes twice as long."""
+        return Transaction(
+            transactional_id=self.transactional_id,
+            producer_id=self.producer_id,
+            producer_epoch=self.producer_epoch,
+            last_epoch=self.last_epoch,
+            previous_producer_id=self.previous_producer_id,
+            next_producer_id=self.next_producer_id,
+            client_version=self.client_version if client_version is None else client_version,
+            timeout_ms=self.timeout_ms,
+            state=state,
+            partitions=self.partitions if partitions is None else partitions,
+            started_ms=self.started_ms if started_ms is None else started_ms,
+            updated_ms=now_ms,
+        )

@@ -17,7 +17,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.refusals import added_partitions
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.transaction.decide import next_producer
 from raftkafka.transaction.transaction import TopicPartitionTuple
@@ -54,9 +54,9 @@ class TransactionsHandler:
         image = self._store.image
         wanted: set[TopicPartitionTuple] = set()
         unknown: set[TopicPartitionTuple] = set()
-        for topic in sliced(request.topics):
+        for topic in sliced_rows(request.topics):
             known = image.topic_by_name(topic.name)
-            for each in sliced(topic.partitions):
+            for each in sliced_rows(topic.partitions):
                 wanted.add((topic.name, each))
                 if known is None or not 0 <= each < len(known.partitions):
                     unknown.add((topic.name, each))

@@ -28,11 +28,11 @@ from raftkafka.model.api.transactions import (
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.model.ids import NO_NODE, LeaderEpoch, NodeId, Offset, TopicId, TopicIdPartition
-from raftkafka.model.slices import sliced
+from raftkafka.model.slices import sliced, sliced_rows, sliced_sort
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 from raftkafka.record.markers import Marker
-from raftkafka.transaction.transaction import TopicPartitionTuple, Transaction, TransactionState, by_topic
+from raftkafka.transaction.transaction import TopicPartitionTuple, Transaction, TransactionState
 
 RETRY_S: Final = 0.05
 WAKES_MAX: Final = 50
@@ -209,7 +209,7 @@ class MarkerSender:
     ) -> dict[NodeId, list[tuple[TopicPartitionTuple, MarkedPartition]]]:
         """Group the partitions by leader, and remove deleted ones from `left`."""
         leaders: dict[NodeId, list[tuple[TopicPartitionTuple, MarkedPartition]]] = {}
-        for name, index in sliced((name, each) for name, partitions in by_topic(left) for each in partitions):
+        for name, index in sliced_rows(sliced_sort(list(left))):
             topic = self._store.image.topic_by_name(name)
             if topic is None or index >= len(topic.partitions):
                 left.discard((name, index))

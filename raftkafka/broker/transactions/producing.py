@@ -109,17 +109,17 @@ class TransactionalProduce:
         """The partitions in which this request opens a transaction, by producer (id and epoch) and index in the
         request.
         """
-        if self._is_mixed(request):
+        if len(request.partitions) > 1 and self._is_mixed(request):
             return None
         found: dict[tuple[int, int], dict[int, Partition]] = {}
         for at, partition, header in self._transactional(request):
-            producer = header.producer_id, header.producer_epoch
-            known = partition.log.producers.epoch_of(header.producer_id)
+            producer, table = (header.producer_id, header.producer_epoch), partition.log.producers
+            known = table.epoch_of(header.producer_id)
             if known is not None and header.producer_epoch < known:
                 continue  # the log refuses it, so it must not open a transaction
-            if not partition.log.producers.is_open(*producer):
+            if not table.is_open(*producer):
                 # A client that lets the leader add partitions has a new epoch in each transaction, which begins with 0.
-                partition.log.producers.expect(*producer, 0 if request.adds_partitions else header.base_sequence)
+                table.expect(*producer, 0 if request.adds_partitions else header.base_sequence)
                 found.setdefault(producer, {})[at] = partition
         return found
 

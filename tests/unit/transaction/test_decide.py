@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import fields, replace
 from typing import Any
 
 import pytest
@@ -214,3 +214,10 @@ def test_only_an_open_transaction_may_be_written_to(state: S, place: tuple[str, 
     assert decide.verify(known, producer_id=7, epoch=4, partitions=given) is code
     stale = E.CONCURRENT_TRANSACTIONS if state.is_decided else E.PRODUCER_FENCED
     assert decide.verify(known, producer_id=7, epoch=3, partitions=given) is stale
+
+
+def test_the_next_state_keeps_every_other_field() -> None:
+    known = Transaction(**{each.name: at for at, each in enumerate(fields(Transaction), 100)})
+    assert known.in_state(S.ONGOING, 50) == replace(known, state=S.ONGOING, updated_ms=50)
+    changed = {"partitions": frozenset(), "started_ms": 0, "client_version": 0}
+    assert known.in_state(S.EMPTY, 0, **changed) == replace(known, state=S.EMPTY, updated_ms=0, **changed)
