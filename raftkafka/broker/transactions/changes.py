@@ -42,8 +42,8 @@ class States(Protocol):
     """The shard, as its requests see it."""
 
     is_closed: bool
-    underway: set[str]
-    """Ids with a record that is not committed yet."""
+    underway: dict[str, Transaction | None]
+    """The ids with a record that is not committed yet, each with the value of that record."""
     waiting: dict[str, dict[Change, None]]
     """The requests that `wake` tries again when their transaction next changes."""
     timeouts: Timeouts

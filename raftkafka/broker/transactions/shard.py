@@ -68,7 +68,7 @@ class TransactionShard:
         self._sender = sender
         self.take_id = take_id
         self._transactions: dict[str, Transaction] = {}
-        self.underway: set[str] = set()
+        self.underway: dict[str, Transaction | None] = {}
         self.waiting: dict[str, dict[Change, None]] = {}
         self.timeouts = log.timeouts
         self._writes = Backlog()
@@ -174,9 +174,14 @@ class TransactionShard:
         return converted(decided, itemgetter(0))
 
     def has(self, name: str, producer: tuple[int, int], partitions: frozenset[TopicPartitionTuple]) -> bool:
-        """Whether `verify` would succeed without waiting."""
-        if self.is_closed or name in self.underway:
-            return False  # the record in flight may end the transaction
+        """Whether the stored transaction is open and has these partitions, and no record in flight ends it."""
+        if self.is_closed:
+            return False
+        # A record that leaves the transaction open only adds partitions, so its outcome cannot change the answer.
+        if name in self.underway and (
+            (new := self.underway[name]) is None or new.state is not TransactionState.ONGOING
+        ):
+            return False
         known = self._transactions.get(name)
         return decide.verify(known, producer_id=producer[0], epoch=producer[1], partitions=partitions) is _NONE
 
@@ -204,31 +209,31 @@ class TransactionShard:
 
     def store(self, transaction: Transaction, then: Settle) -> None:
         """Append the next state; it is in force once it is committed. `then` gets the outcome, in a later call."""
+        self.underway[transaction.transactional_id] = transaction
+        self._writes.add_soon(self._write, transaction, partial(self._settle, transaction, then))
+
+    def _write(self, transaction: Transaction, settle: Settle) -> None:
+        records = [TransactionRecord(transactional_id=transaction.transactional_id, value=transaction)]
+        rows = self.log.encoded(records)  # may pause: the id accepts no other change meanwhile
+        if self.is_closed:
+            settle(ErrorCode.NOT_COORDINATOR)
+        else:
+            self.log.append(records, settle, rows=rows)
+
+    def _settle(self, transaction: Transaction, then: Settle, code: ErrorCode) -> None:
+        again = partial(self.log.outcomes.add, self._settle, transaction, then, code)
+        if code is _NONE and self._hold.defers(transaction, again):
+            return
         name = transaction.transactional_id
-        self.underway.add(name)
-
-        def settle(code: ErrorCode) -> None:
-            if code is _NONE and self._hold.defers(transaction, partial(self.log.outcomes.add, settle, code)):
-                return
-            self.underway.discard(name)
-            if code is _NONE and not self.is_closed:
-                self.committing.pop(name, None)
-                self._transactions[name] = transaction
-                self._deadlines.note(transaction, self._clock.now_ms())
-                if transaction.state.is_decided:
-                    self._begin_finishing(transaction)
-            then(code)
-            self._tell_changed(name)
-
-        def write() -> None:
-            records = [TransactionRecord(transactional_id=name, value=transaction)]
-            rows = self.log.encoded(records)  # may pause: the id accepts no other change meanwhile
-            if self.is_closed:
-                settle(ErrorCode.NOT_COORDINATOR)
-            else:
-                self.log.append(records, settle, rows=rows)
-
-        self._writes.add_soon(write)
+        self.underway.pop(name, None)
+        if code is _NONE and not self.is_closed:
+            self.committing.pop(name, None)
+            self._transactions[name] = transaction
+            self._deadlines.note(transaction, self._clock.now_ms())
+            if transaction.state.is_decided:
+                self._begin_finishing(transaction)
+        then(code)
+        self._tell_changed(name)
 
     def _stored(self, transaction: Transaction) -> Pending[ErrorCode]:
         """As `store`, for background work, which waits without a timeout."""
@@ -305,10 +310,10 @@ class TransactionShard:
                     self._expire(name)
 
     def _expire(self, name: str) -> None:
-        self.underway.add(name)
+        self.underway[name] = None
 
         def settle(code: ErrorCode) -> None:
-            self.underway.discard(name)
+            self.underway.pop(name, None)
             if code is _NONE:
                 self._transactions.pop(name, None)
             self._tell_changed(name)

@@ -126,6 +126,32 @@ async def test_a_closed_shard_appends_nothing_and_admits_no_batch(coordinator):
     assert not coordinator.log.appended
 
 
+@pytest.mark.parametrize("code", [E.NONE, E.NOT_COORDINATOR])
+async def test_an_addition_in_flight_admits_batches_only_for_the_stored_partitions(coordinator, code):
+    def admitted():
+        return [each for each in (0, 1) if coordinator.shard.has("shop", (7, 4), frozenset({("orders", each)}))]
+
+    await coordinator.load(transaction())
+    coordinator.log.code = None
+    added = coordinator.add(partition=1)
+    await settled()
+    assert admitted() == [0]
+    coordinator.log.release(code)
+    assert (await added, admitted()) == (code, [0, 1] if code is E.NONE else [0])
+
+
+@pytest.mark.parametrize("ending", ["end", "begin"])
+async def test_a_record_in_flight_that_ends_the_transaction_admits_no_batch(coordinator, ending):
+    await coordinator.load(transaction())
+    coordinator.log.code = None
+    ended = getattr(coordinator, ending)()
+    await settled()
+    assert coordinator.state() is S.ONGOING
+    assert not coordinator.shard.has("shop", (7, 4), frozenset({("orders", 0)}))
+    coordinator.log.release()
+    await ended
+
+
 async def test_a_closed_shard_leaves_all_decisions_to_its_successor(coordinator):
     coordinator.delivery.clear()
     await coordinator.load(transaction("earlier", S.PREPARE_COMMIT), transaction())
