@@ -9,8 +9,9 @@ from __future__ import annotations
 from struct import Struct
 from typing import Final, NamedTuple
 
-from raftkafka.record.build import encode_records
-from raftkafka.record.header import CONTROL, TRANSACTIONAL, Buffer, set_attributes
+from crc32c import crc32c
+
+from raftkafka.record.header import CONTROL, CRC_START, HEADER, LENGTH_OVERHEAD, MAGIC, TRANSACTIONAL, Buffer
 from raftkafka.record.iterate import decode_pairs
 
 ABORT: Final = 0
@@ -19,6 +20,12 @@ STAND_IN_SEQUENCE: Final = -2
 """The base sequence of an abort marker that a link writes itself. Other markers have -1. Clients ignore it."""
 _KEY: Final = Struct(">hh")
 _VALUE: Final = Struct(">hi")
+_BATCH: Final = Struct(HEADER.format + "5s4sc6sx")
+"""The header, the record up to its key, the key, the length of the value, the value, and no headers."""
+_BEFORE_KEY: Final = b"\x20\0\0\0\x08"
+"""The record's length of 16, its attributes, its two deltas, and the key's length of 4. Lengths are zigzag varints."""
+_VALUE_LENGTH: Final = b"\x0c"
+_CRC: Final = Struct(">I")
 
 
 class Marker(NamedTuple):
@@ -32,13 +39,10 @@ def encode_marker(
     """The control batch."""
     key = _KEY.pack(0, COMMIT if marker.commits else ABORT)
     value = _VALUE.pack(0, marker.coordinator_epoch)
-    batch = encode_records(
-        [(key, value, timestamp_ms, ())],
-        producer_id=producer_id,
-        producer_epoch=producer_epoch,
-        base_sequence=STAND_IN_SEQUENCE if is_stand_in else -1,
-    )
-    set_attributes(batch, 0, TRANSACTIONAL | CONTROL)
+    start = 0, _BATCH.size - LENGTH_OVERHEAD, -1, MAGIC, 0, TRANSACTIONAL | CONTROL, 0, timestamp_ms, timestamp_ms
+    producer = producer_id, producer_epoch, STAND_IN_SEQUENCE if is_stand_in else -1
+    batch = bytearray(_BATCH.pack(*start, *producer, 1, _BEFORE_KEY, key, _VALUE_LENGTH, value))
+    _CRC.pack_into(batch, CRC_START - _CRC.size, crc32c(batch[CRC_START:]))
     return batch
 
 

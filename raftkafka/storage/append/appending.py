@@ -14,6 +14,7 @@ from raftkafka.record.header import HEADER, LENGTH_OVERHEAD, BatchHeader, set_lo
 from raftkafka.storage.batches import content_ok, walk
 
 NO_TIME: Final = int(NO_TIMESTAMP)
+_new_tuple: Final = tuple.__new__
 _stamp: Final = Struct(">qii").pack_into  # base offset, length and leader epoch: the checksum does not cover them
 
 
@@ -36,8 +37,9 @@ def headers_of(records: memoryview) -> list[BatchHeader]:
     """The headers of batches that have passed `check_produced`."""
     headers, position = [], 0
     while position < len(records):
-        headers.append(BatchHeader._make(HEADER.unpack_from(records, position)))
-        position += headers[-1].batch_size
+        header = _new_tuple(BatchHeader, HEADER.unpack_from(records, position))
+        headers.append(header)
+        position += header.batch_length + LENGTH_OVERHEAD
     return headers
 
 
@@ -60,14 +62,7 @@ def stamp_produced(
         total += count
         position += length + LENGTH_OVERHEAD
         offset += last_delta + 1
-    return Appended(
-        first_offset=Offset(first),
-        last_offset=Offset(offset - 1),
-        log_append_time_ms=TimestampMs(append_time_ms),
-        max_timestamp=TimestampMs(largest),
-        records=total,
-        bytes=position,
-    )
+    return _new_tuple(Appended, (first, offset - 1, append_time_ms, largest, total, position))
 
 
 def check_fetched(records: memoryview | bytes, *, offset: int, epoch: int) -> tuple[Appended, dict[int, int]]:

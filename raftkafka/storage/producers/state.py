@@ -29,7 +29,7 @@ from raftkafka.model.errors import CorruptionError, DiskFullError, FileError, No
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk, File
 from raftkafka.record.header import CONTROL, HEADER_BYTES, TRANSACTIONAL, Buffer
-from raftkafka.record.markers import read_marker
+from raftkafka.record.markers import Marker, read_marker
 from raftkafka.replica.aborted import Aborted, AbortedTransactions
 from raftkafka.replica.producer_entry import HEAD, SEQUENCE_MAX, WRITTEN, with_batch
 from raftkafka.replica.producers import ProducerTable
@@ -178,6 +178,16 @@ class ProducerState:
                 self.aborted.add(aborted)
             table.end = batch.last_offset + 1
             rest = rest[batch.size :]
+
+    def note_marker(self, marker: Marker, producer: tuple[int, int], offset: int, timestamp_ms: int) -> None:
+        """As `note`, for a marker that this node has just encoded."""
+        if producer[0] >= 0:
+            aborted = self.table.note_marker(
+                *producer, offset, timestamp_ms, commits=marker.commits, coordinator_epoch=marker.coordinator_epoch
+            )
+            if aborted is not None:
+                self.aborted.add(aborted)
+        self.table.end = offset + 1
 
     def save_aborted(self, *segments: Segment) -> None:
         """Write the abort index for one segment, or for adjacent ones that become one."""

@@ -6,13 +6,13 @@ from random import Random
 
 import pytest
 
-from raftkafka.record.build import encode_values
-from raftkafka.record.header import TRANSACTIONAL, iter_headers, set_attributes
+from raftkafka.record.build import encode_records, encode_values
+from raftkafka.record.header import CONTROL, TRANSACTIONAL, iter_headers, set_attributes
 from raftkafka.record.markers import Marker, encode_marker, read_marker
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import shape_at
-from raftkafka.storage.producers.state import note_batch
+from raftkafka.storage.producers.state import ProducerState, note_batch
 
 
 @pytest.mark.parametrize("commits", [True, False])
@@ -22,6 +22,29 @@ def test_a_marker_comes_back(commits: bool) -> None:
     [(_, header)] = iter_headers(batch)
     assert (header.is_control, header.is_transactional, header.base_sequence) == (True, True, -1)
     assert read_marker(batch) == marker
+
+
+@pytest.mark.parametrize(("commits", "is_stand_in"), [(True, False), (False, True)])
+def test_a_marker_has_the_bytes_that_the_general_encoder_gives(commits: bool, is_stand_in: bool) -> None:
+    producer = {"producer_id": 1 << 40, "producer_epoch": 300}
+    record = bytes([0, 0, 0, commits]), bytes([0, 0, 0, 0, 1, 2]), 1 << 41, ()
+    expected = encode_records([record], **producer, base_sequence=-2 if is_stand_in else -1)
+    set_attributes(expected, 0, TRANSACTIONAL | CONTROL)
+    assert encode_marker(Marker(commits, 258), **producer, timestamp_ms=1 << 41, is_stand_in=is_stand_in) == expected
+
+
+@pytest.mark.parametrize("producer_id", [-1, 0, 1])
+@pytest.mark.parametrize("commits", [True, False])
+def test_a_leader_notes_its_own_marker_as_a_reader_of_the_batch_does(producer_id: int, commits: bool) -> None:
+    own, read = [ProducerState(None, "", ProducerTable(0), ()) for _ in range(2)]
+    for each in (own, read):
+        each.table.note(0, 2, 0, 0, 0, 8, transactional=True)
+    batch = encode_marker(Marker(commits, 17), producer_id=producer_id, producer_epoch=2, timestamp_ms=9)
+    batch[:8] = (1).to_bytes(8, "big")
+    read.note(batch, lambda _, rest: len(rest))
+    own.note_marker(Marker(commits, 17), (producer_id, 2), 1, 9)
+    assert (own.table.packed, own.table.undecided, own.table.end) == (read.table.packed, read.table.undecided, 2)
+    assert own.aborted.between(0, 2) == read.aborted.between(0, 2)
 
 
 class Writer:
