@@ -11,7 +11,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import ParamSpec
 
-from raftkafka.broker.turns import in_slices, turns
+from raftkafka.broker.turns import Turns, in_slices, turns
 from raftkafka.model.slices import pause
 
 _P = ParamSpec("_P")
@@ -20,11 +20,12 @@ _P = ParamSpec("_P")
 class Backlog:
     """Invariant: a step begins only after the previous one has returned, even if that one pauses at yield points."""
 
-    __slots__ = ("_is_working", "_steps")
+    __slots__ = ("_is_working", "_scheduler", "_steps")
 
     def __init__(self) -> None:
         self._steps: deque[Callable[[], object]] = deque()
         self._is_working = False
+        self._scheduler: Turns | None = None  # kept, because `turns` makes a system call on Python 3.11
 
     def add(self, step: Callable[_P, object], /, *arguments: _P.args, **named: _P.kwargs) -> None:
         """The step may run before this returns. Its exceptions go to the loop's handler."""
@@ -49,7 +50,8 @@ class Backlog:
         if self._is_working:
             self._steps.append(step)
             return
-        self._is_working, scheduler = True, turns()
+        scheduler = self._scheduler = self._scheduler or turns()
+        self._is_working = True
         try:
             if not scheduler.run_if_time_left(step):
                 self._steps.append(step)

@@ -12,6 +12,7 @@ only in that topic.
 
 from __future__ import annotations
 
+from functools import lru_cache
 from struct import Struct
 from typing import Final
 
@@ -50,6 +51,7 @@ ORIGIN_TAG: Final = 127
 ORIGIN_BYTES: Final = 4
 
 _MEMBER_MIN_BYTES: Final = 15  # in version 4; 18 in version 0
+_RECENT_CHARS_MAX: Final = 512
 _KEY_HEAD: Final = Struct(">hh")
 _VALUE_HEAD: Final = Struct(">hqi")
 _VALUE_TAIL: Final = Struct(f">q3s{UUID_BYTES}s2s{ORIGIN_BYTES}s")
@@ -191,14 +193,12 @@ def decode(
 
 def _encode_offset(record: OffsetRecord, offsets_topic_id: TopicId) -> tuple[bytes, bytes | None]:
     """Each commit has one such record for each partition, and a `Writer` would take thirteen calls for it."""
-    group_id, topic, value = record.group_id.encode(), record.topic.encode(), record.value
-    metadata = b"" if value is None else value.metadata.encode()
-    if (longest := max(len(group_id), len(topic), len(metadata))) > STRING_MAX_BYTES:
-        raise ValueError(f"a string of {longest} bytes exceeds Kafka's limit of {STRING_MAX_BYTES}")
-    key = _KEY_HEAD.pack(OFFSET_KEY_VERSION, len(group_id)) + group_id
-    key += _INT16.pack(len(topic)) + topic + _INT32.pack(record.partition)
+    group_id, topic, value = record.group_id, record.topic, record.value
+    start_of = _recent_key_start if len(group_id) + len(topic) <= _RECENT_CHARS_MAX else _key_start
+    key = start_of(group_id, topic) + _INT32.pack(record.partition)
     if value is None:
         return key, None
+    metadata = _fitting(value.metadata) if value.metadata else b""
     if value.topic_id == NO_TOPIC_ID:
         head = _VALUE_HEAD.pack(VERSION_WITHOUT_ID, value.offset, value.leader_epoch) + _INT16.pack(len(metadata))
         return key, head + metadata + _INT64.pack(value.commit_timestamp_ms)
@@ -209,6 +209,22 @@ def _encode_offset(record: OffsetRecord, offsets_topic_id: TopicId) -> tuple[byt
         value.commit_timestamp_ms, _BEFORE_TOPIC_ID, value.topic_id, _BEFORE_ORIGIN, offsets_topic_id
     )
     return key, head + tail
+
+
+def _key_start(group_id: str, topic: str) -> bytes:
+    group_bytes, topic_bytes = _fitting(group_id), _fitting(topic)
+    return (
+        _KEY_HEAD.pack(OFFSET_KEY_VERSION, len(group_bytes)) + group_bytes + _INT16.pack(len(topic_bytes)) + topic_bytes
+    )
+
+
+_recent_key_start: Final = lru_cache(1_024)(_key_start)
+
+
+def _fitting(text: str) -> bytes:
+    if len(encoded := text.encode()) > STRING_MAX_BYTES:
+        raise ValueError(f"a string of {len(encoded)} bytes exceeds Kafka's limit of {STRING_MAX_BYTES}")
+    return encoded
 
 
 def _decode_offset(reader: Reader, offsets_topic_id: TopicId) -> CommittedOffset:

@@ -22,9 +22,14 @@ from raftkafka.metadata.image import Image, PartitionState
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_NODE, NodeId, TopicIdPartition
+from raftkafka.model.ids import NO_NODE, NodeId, TopicId, TopicIdPartition
 
-_recent_partition_of: Final = lru_cache(1_024)(partition_of)
+
+def _place_of(key: str, topic_id: TopicId, partitions: int) -> TopicIdPartition:
+    return TopicIdPartition(topic_id, partition_of(key, partitions))
+
+
+_recent_place_of: Final = lru_cache(1_024)(_place_of)
 """Each write of a busy group asks several times, and the hash takes a step for each character."""
 _RECENT_CHARS_MAX: Final = 255
 
@@ -55,8 +60,8 @@ class InternalTopic:
         topic = self._store.image.topic_by_name(self.name)
         if topic is None:
             return None
-        choose = _recent_partition_of if len(key) <= _RECENT_CHARS_MAX else partition_of
-        return TopicIdPartition(topic.topic_id, choose(key, len(topic.partitions)))
+        place_of = _recent_place_of if len(key) <= _RECENT_CHARS_MAX else _place_of
+        return place_of(key, topic.topic_id, len(topic.partitions))
 
     def count_led_by(self, node_id: NodeId) -> int:
         """How many partitions the image assigns to this leader. Each needs a loaded shard for a complete listing."""

@@ -18,7 +18,7 @@ from raftkafka.group.records import CommittedOffset, OffsetRecord
 from raftkafka.model.api.committed_offsets import OffsetCommit, PlainTopic
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_TOPIC_ID
+from raftkafka.model.ids import NO_TOPIC_ID, TimestampMs
 from raftkafka.model.rights import AclOperation, AclResourceType
 
 OFFSETS_MAX: Final = 128
@@ -39,7 +39,7 @@ def admit(
     topics: list[PlainTopic],
     *,
     knows_epochs: bool,
-    now_ms: Any,
+    now_ms: int,
 ) -> Admitted | None:
     """What `OffsetWriter.commit` needs next, or None for the dispatch. `topics` replace those of `request`.
 
@@ -68,7 +68,7 @@ def admit(
                 offset=offset,
                 leader_epoch=epoch,
                 metadata=metadata,
-                commit_timestamp_ms=now_ms,
+                commit_timestamp_ms=TimestampMs(now_ms),
                 topic_id=topic.topic_id,
             )
             records.append(OffsetRecord(group_id=group_id, topic=topic.name, partition=partition, value=value))

@@ -37,12 +37,16 @@ class _UnusualError(Exception):
 
 
 class CommitReader:
-    """Reads the commits of one connection. Their *head*, from the client id to the topics, seldom changes.
+    """Reads the commits of one connection. It remembers the last topic, and the last *head*: the bytes from the client id
+    to the number of topics.
 
     The attributes describe the last frame. `request` has the fields of its head, and no topics.
     """
 
-    __slots__ = ("_head", "_is_flexible", "_no_tags", "_opening", "_row", "client_id", "request", "version")
+    __slots__ = (
+        "_head", "_is_flexible", "_no_tags", "_opening", "_partitions", "_row", "_topic", "_topic_bytes", "_topics",
+        "client_id", "request", "version",
+    )  # fmt: skip
 
     def __init__(self) -> None:
         self.version: int | None = None
@@ -74,10 +78,13 @@ class CommitReader:
         member_id, at = _string(frame, at + _INT32.size, is_flexible)
         instance_id, at = _string(frame, at, is_flexible) if version >= _INSTANCE_FROM else (None, at)
         at += 8 * (version in _RETENTION)
-        if group_id is None or member_id is None or at >= len(frame):
+        count, end = _count(frame, at, is_flexible)
+        if group_id is None or member_id is None:
             raise _UnusualError
-        self.version, self._head, self._is_flexible, self._no_tags = version, frame[:at], is_flexible, no_tags
-        self._opening = no_tags + bytes(4 * (version >= _THROTTLE_FROM))
+        self.version, self._head, self._is_flexible, self._no_tags = version, frame[:end], is_flexible, no_tags
+        self._opening = no_tags + bytes(4 * (version >= _THROTTLE_FROM)) + frame[at:end]
+        self._topics = range(count)
+        self._topic_bytes = b""
         # A partition, an offset, a leader epoch or an empty field, and the first bytes of the metadata.
         epoch = "i" if version >= _EPOCH_FROM else "0s8x" if version == 1 else "0s"
         self._row = Struct(f">iq{epoch}{'B' if is_flexible else 'h'}")
@@ -91,22 +98,15 @@ class CommitReader:
         )
 
     def _read_topics(self, frame: bytes) -> tuple[list[PlainTopic], list[bytes]]:
-        is_flexible, no_tags, row, start = self._is_flexible, self._no_tags, self._row, len(self._head)
-        count, at = _count(frame, start, is_flexible)
-        piece = self._opening + frame[start:at]
-        topics: list[PlainTopic] = []
-        pieces: list[bytes] = []
-        key: Any
-        for _ in range(count):
-            start = at
-            if self.version == BY_ID:
-                key = frame[at : (at := at + UUID_BYTES)]
-            else:
-                key, at = _string(frame, at, is_flexible)
-            partitions, at = _count(frame, at, is_flexible)
-            piece += frame[start:at]
+        is_flexible, no_tags, row = self._is_flexible, self._no_tags, self._row
+        at, piece, topics, pieces = len(self._head), self._opening, [], []
+        for _ in self._topics:
+            if not (self._topic_bytes and frame.startswith(self._topic_bytes, at)):
+                self._read_topic(frame, at)
+            at += len(self._topic_bytes)
+            piece += self._topic_bytes
             rows: list[Any] = []
-            for _ in range(partitions):
+            for _ in self._partitions:
                 partition, offset, epoch, length = row.unpack_from(frame, at)
                 pieces.append(piece + frame[at : at + 4])
                 piece, metadata = no_tags, None
@@ -117,15 +117,27 @@ class CommitReader:
                     raise _UnusualError
                 at += is_flexible
                 rows.append((partition, offset, epoch if type(epoch) is int else NO_EPOCH, metadata or ""))
-            if key is None or (is_flexible and frame[at]):
+            if is_flexible and frame[at]:
                 raise _UnusualError
             at += is_flexible
             piece += no_tags
-            topics.append((key, rows))
+            topics.append((self._topic, rows))
         if at > len(frame) or frame[at:] != no_tags:
             raise _UnusualError
         pieces.append(piece + no_tags)
         return topics, pieces
+
+    def _read_topic(self, frame: bytes, start: int) -> None:
+        """Read what precedes the partitions of a topic."""
+        topic: Any
+        if self.version == BY_ID:
+            topic, at = frame[start : start + UUID_BYTES], start + UUID_BYTES
+        else:
+            topic, at = _string(frame, start, self._is_flexible)
+        count, at = _count(frame, at, self._is_flexible)
+        if topic is None:
+            raise _UnusualError
+        self._topic, self._topic_bytes, self._partitions = topic, frame[start:at], range(count)
 
 
 def _count(frame: bytes, at: int, is_flexible: bool) -> tuple[int, int]:
@@ -154,7 +166,7 @@ def _length(frame: bytes, at: int) -> tuple[int, int]:
     return (high << 7) + low - 0x81, at + 2
 
 
-def write(template: Template, code: ErrorCode) -> bytes:
+def write(template: Template, code: int) -> bytes:
     """The response in which every partition has this code."""
     version, correlation_id, pieces = template
     if code is not _NONE:

@@ -167,3 +167,25 @@ def test_a_closed_connection_cancels_its_pending_response(broker, monkeypatch, u
         until(lambda: waiting)
         link._socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     until(waiting[0].cancelled)
+
+
+@pytest.mark.long
+def test_commits_skip_the_dispatch_except_during_a_fault_and_the_story_has_each(broker, link, monkeypatch, until):
+    plain, show = [], NodeInterceptor.committed
+    monkeypatch.setattr(NodeInterceptor, "committed", lambda *given: (plain.append(given[-1]), show(*given)))
+
+    def commit(offset):
+        rows = [{"partition_index": 0, "committed_offset": offset, "committed_metadata": ""}]
+        member = {"group_id": "billing", "generation_id_or_member_epoch": -1, "member_id": ""}
+        response = link.ask("OffsetCommit", 8, **member, topics=[{"name": "orders", "partitions": rows}])
+        return response.topics[0].partitions[0].error_code
+
+    link.ask("FindCoordinator", 1, key="billing", key_type=0)
+    until(lambda: commit(1) == ErrorCode.NONE)
+    plain.clear()
+    assert commit(2) == ErrorCode.NONE
+    assert "client shop commits for group billing: orders-0 at 2" in broker.story()
+    fault = broker.fail("OffsetCommit", "NOT_COORDINATOR")
+    assert [commit(3), commit(4)] == [ErrorCode.NOT_COORDINATOR, ErrorCode.NONE]
+    assert (fault.hits, plain) == (1, [ErrorCode.NONE] * 2)
+    assert "client shop commits for group billing: orders-0 at 4" in broker.story()
