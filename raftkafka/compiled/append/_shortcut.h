@@ -82,9 +82,7 @@ static int find_rows(Frame *frame)
     for (int64_t topics = frame->plain.head.topics; topics > 0; topics--) {
         if (!read_topic(&cursor, &key, &name, &rows))
             return 0;
-        PyObject *targets = call_with(
-            frame->hooks[HOOK_WRITABLE],
-            topic_of(&cursor, name));
+        PyObject *targets = call_with(frame->hooks[HOOK_WRITABLE], topic_of(&cursor, name));
         while (rows > 0 && targets != NULL && PyDict_Check(targets) && find_row(frame, &cursor, targets))
             rows--;
         Py_XDECREF(targets);

@@ -111,8 +111,9 @@ static PyObject *tail_of(const AppendState *state, int64_t offset, int64_t end, 
     if (segment == NULL || segment->room_size <= 0 || state->corruption != Py_None || segment->file == NULL ||
         segment->file == Py_None || segment->offset_entries == NULL || !PyByteArray_Check(segment->offset_entries) ||
         segment->base_offset < 0 || segment->base_offset > INT64_MAX - UINT32_MAX || offset < segment->base_offset ||
-        offset >= end || end > segment->next_offset || max_bytes <= 0 || max_bytes > INT32_MAX)
+        offset >= end || end > segment->next_offset || max_bytes <= 0)
         return NULL;
+    max_bytes = Py_MIN(max_bytes, INT32_MAX);
     const Window window = window_of(segment, offset, end);
     const int64_t base_offset = segment->base_offset, epoch = segment->room_epoch;
 

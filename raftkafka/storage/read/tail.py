@@ -67,13 +67,13 @@ def read_tail_in_python(state: AppendState, offset: int, end: int, max_bytes: in
 
 def _window_of(segment: SegmentEnd, entries: bytearray, offset: int, end: int) -> tuple[int, int, int]:
     """The positions between which the batches lie, and the last offset of the batch at the first position, or -1."""
-    places = range(0, len(entries), _ENTRY.size)
+    places = range(0, len(entries) - _ENTRY.size + 1, _ENTRY.size)
 
     def last_offset(place: int) -> int:
         return segment.base_offset + int.from_bytes(entries[place : place + 4])
 
     first = bisect_left(places, offset + 1, key=last_offset) - 1
-    following = bisect_left(places, end, first + 1, key=last_offset)
+    following = bisect_left(places, end, key=last_offset)
     stop = _ENTRY.unpack_from(entries, places[following])[1] if following < len(places) else segment.size
     if first < 0:
         return 0, stop, -1

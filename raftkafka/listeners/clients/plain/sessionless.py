@@ -160,8 +160,8 @@ def _rows_of(frame: PlainFetch, hooks: Hooks) -> list[_Row] | None:
             if (target := targets.get(index)) is None or not may_read_tail(state := target[0], epoch, offset):
                 return None
             partition, watermark, start = target[1], state.high_watermark, state.log_start_offset
-            stable = watermark
-            if state.producers.undecided or state.producers.decided or start > watermark:
+            stable = watermark if watermark > start else start  # noqa: FURB136 - `max` is slower
+            if state.producers.undecided or state.producers.decided:
                 stable, unstable = partition.last_stable_offset, unstable + 1
             if start <= state.tier_end:
                 start = state.tier_start
