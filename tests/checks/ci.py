@@ -19,6 +19,7 @@ _CLIENTS = (
     "share_groups",
     "security",
     "registry_clients",
+    "plain_frames",
 )
 
 PARTS = with_pytest(

@@ -102,7 +102,7 @@ PARTS = with_pytest(
         _client_tests("clients", "test_kafka_clients.py test_franz_go_suite.py test_kcat.py test_registry_clients.py"),
         _client_tests("groups", "test_consumer_protocol.py"),
         _client_tests("shares", "test_share_groups.py"),
-        _client_tests("logins", "test_security.py test_logins.py"),
+        _client_tests("logins", "test_security.py test_logins.py test_plain_frames.py"),
         _client_tests("exactly-once", "test_transactions.py", "jars-streams-3.9"),
         _conformance("avro", "test_avro_schemas.py", "jars-kafka-4.4 jars-avro"),
         _conformance("links", "links", _KAFKAS),

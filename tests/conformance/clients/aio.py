@@ -93,6 +93,7 @@ async def consume(servers: str, topic: str, group: str, left: int, *, commits: b
         auto_offset_reset="earliest",
         enable_auto_commit=False,
         session_timeout_ms=6000,
+        isolation_level=os.environ.get("CLIENT_ISOLATION", "read_uncommitted"),
     )
     await consumer.start()
     while left:

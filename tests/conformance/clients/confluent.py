@@ -70,6 +70,8 @@ def main(servers: str, action: str, topic: str, *rest: str) -> None:
         replay(common, topic, int(rest[0]))
     else:
         settings = {**common, "group.id": rest[0], "auto.offset.reset": "earliest", "session.timeout.ms": 6000}
+        if isolation := os.environ.get("CLIENT_ISOLATION"):
+            settings["isolation.level"] = isolation
         consumer = Consumer({**settings, "enable.auto.commit": False})
         consumer.subscribe([topic])
         left = int(rest[1]) if action == "consume" else sys.maxsize

@@ -78,6 +78,7 @@ def main(servers: str, action: str, topic: str, *rest: str) -> None:
         replay(common, topic, int(rest[0]))
     else:
         settings = {"group_id": rest[0], "auto_offset_reset": "earliest", "session_timeout_ms": 6000}
+        settings["isolation_level"] = os.environ.get("CLIENT_ISOLATION", "read_uncommitted")
         consumer = KafkaConsumer(topic, **common, **settings, enable_auto_commit=False)
         left = int(rest[1]) if action == "consume" else sys.maxsize
         while left:

@@ -107,6 +107,7 @@ public class KafkaClient {
             return;
         }
         settings.put("group.id", given[3]);
+        settings.put("isolation.level", System.getenv().getOrDefault("CLIENT_ISOLATION", "read_uncommitted"));
         boolean member = given[1].equals("member");
         int left = member ? Integer.MAX_VALUE : Integer.parseInt(given[4]);
         settings.put("max.poll.records", "" + Math.min(left, 100));

@@ -108,7 +108,12 @@ func main() {
 			}
 		}
 	default:
+		isolation := kgo.ReadUncommitted()
+		if os.Getenv("CLIENT_ISOLATION") == "read_committed" {
+			isolation = kgo.ReadCommitted()
+		}
 		client := newClient(servers, kgo.ConsumerGroup(rest[0]), kgo.ConsumeTopics(topic), kgo.SessionTimeout(6*time.Second),
+			kgo.FetchIsolationLevel(isolation),
 			kgo.HeartbeatInterval(time.Second), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		defer client.Close()
 		left := 1 << 40

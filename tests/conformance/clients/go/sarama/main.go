@@ -159,6 +159,9 @@ func main() {
 		config.Consumer.MaxWaitTime = 50 * time.Millisecond // it waits for one partition after the other
 		config.Consumer.Offsets.Initial, config.Consumer.Offsets.AutoCommit.Enable = sarama.OffsetOldest, false
 		config.Consumer.Group.Session.Timeout, config.Consumer.Group.Heartbeat.Interval = 6*time.Second, time.Second
+		if os.Getenv("CLIENT_ISOLATION") == "read_committed" {
+			config.Consumer.IsolationLevel = sarama.ReadCommitted
+		}
 		group := must(sarama.NewConsumerGroup(servers, rest[0], config))
 		ctx, finish := context.WithCancel(context.Background())
 		one := &member{finish: finish}
