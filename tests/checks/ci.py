@@ -59,6 +59,7 @@ PARTS = with_pytest(
             ),
             is_patient=True,
         ),
+        Part("streams", tests="streams", is_patient=True),
         Part("extremes", tests="extremes", is_patient=True),
         Part("enumeration", tests="enumeration", commands=("python -m tests.enumeration --every 40",), is_patient=True),
         Part(
