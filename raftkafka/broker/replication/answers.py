@@ -30,7 +30,7 @@ from raftkafka.compiled import COMPILED
 from raftkafka.model.api.fetch import START_AGAIN, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, Offset, TimestampMs, TopicIdPartition
-from raftkafka.model.slices import pause, sliced
+from raftkafka.model.slices import FEW_ROWS, pause, sliced
 from raftkafka.record.compiled import IS_COMPILED
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica import follower
@@ -43,7 +43,22 @@ SEGMENTS_AT_ONCE: Final = 16
 APPEND_BYTES: Final = 1 << 20
 APPEND_BATCHES: Final = 1_000
 """Large records of a partition are appended in pieces that end at one of these limits."""
+SMALL_BYTES: Final = 32 << 10
+"""So many bytes of records are appended as one piece, even without compiled code."""
 _OUT_OF_RANGE: Final = (ErrorCode.OFFSET_OUT_OF_RANGE, ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE)
+
+
+def is_small(answers: list[FetchResponse]) -> bool:
+    """Whether the responses only continue a session with a few short appends, which need no pause."""
+    answer = answers[0]
+    if len(answers) > 1 or answer.error_code or not answer.session_id or len(answer.partitions) > FEW_ROWS:
+        return False
+    size = 0
+    for row in answer.partitions:
+        if row.error_code or row.diverging_epoch is not None:
+            return False
+        size += len(row.records)
+    return size <= SMALL_BYTES
 
 
 class Answers:

@@ -70,6 +70,7 @@ class Followed:
         reports_syncs: bool,
         durable_start: Callable[[Partition], Offset],
     ) -> None:
+        self._loop = asyncio.get_running_loop()
         self._node_id = node_id
         self._settings = settings
         self._durable_start = durable_start
@@ -141,9 +142,15 @@ class Followed:
         state = partition.state
         return state is not None and self._node_id in state.adding and self._node_id not in state.isr
 
+    def has_little_to_examine(self) -> bool:
+        """Whether the next `look` is so short that it needs no pause."""
+        if len(self.touched) > FEW_ROWS or self.pausing or self.session.is_whole:
+            return False
+        return not self._rounds.is_due(self._loop.time())
+
     def look(self) -> None:
         """Update the session from the partitions. It may pause between two of them."""
-        session, touched, now = self.session, self.touched, asyncio.get_running_loop().time()
+        session, touched, now = self.session, self.touched, self._loop.time()
         if self.pausing:
             for key in sliced(self.pausing.take_ended(now)):
                 touched[key] = None
@@ -238,14 +245,14 @@ class Followed:
 
     def until_due(self, longest_s: float) -> float:
         """Seconds until the first paused partition may be fetched again."""
-        return max(0.0, min(longest_s, self.pausing.next_end() - asyncio.get_running_loop().time()))
+        return max(0.0, min(longest_s, self.pausing.next_end() - self._loop.time()))
 
     def await_space(self, partition: Partition) -> None:
         """Leave a partition whose disk is full or hangs out of the fetches, until it is time to look at it again."""
         key, pause_s = partition.topic_partition, max(LOOK_S, len(self.partitions) / ROWS_MAX)
         self._end_problem(key)  # The cluster's health reports the disk.
         self.session.forget(key)
-        self.pausing.begin(key, until=asyncio.get_running_loop().time() + pause_s)
+        self.pausing.begin(key, until=self._loop.time() + pause_s)
 
     def back_off(self, partition: Partition, code: ErrorCode, *, cause: str | None = None) -> None:
         """Leave the partition out of the fetches for a while.
@@ -274,4 +281,4 @@ class Followed:
         elif code is ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE:
             # Up to three downloads follow each other, and each begins with a retry.
             pause_s = min(max(pause_s, len(self.refusals) / RETRIES_PER_S), NEW_LEADER_PAUSE_S * (1 + refusals // 16))
-        self.pausing.begin(key, until=asyncio.get_running_loop().time() + pause_s)
+        self.pausing.begin(key, until=self._loop.time() + pause_s)
