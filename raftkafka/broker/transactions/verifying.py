@@ -59,18 +59,20 @@ class Verifier:
         if len(partitions) > AT_ONCE_MAX:
             return False
         closed = [each for each in partitions if not each.log.producers.is_open(*producer)]
-        if not closed:
-            return True
-        try:
-            shard = self._transactions.shard_of(transactional_id)
-        except ApiError:
-            return False
-        places = frozenset([(each.topic, each.topic_partition.partition) for each in closed])
-        if not shard.has(transactional_id, producer, places):
+        if closed and not self.is_confirmed(transactional_id, producer, closed):
             return False
         for each in closed:
             each.log.producers.allow(*producer)
         return True
+
+    def is_confirmed(self, transactional_id: str, producer: tuple[int, int], partitions: Sequence[Partition]) -> bool:
+        """Whether this broker is the coordinator, and the open transaction has these partitions. It changes nothing."""
+        try:
+            shard = self._transactions.shard_of(transactional_id)
+        except ApiError:
+            return False
+        places = frozenset([(each.topic, each.topic_partition.partition) for each in partitions])
+        return shard.has(transactional_id, producer, places)
 
     async def admit(
         self, partitions: Sequence[Partition], transactional_id: str, producer: tuple[int, int], *, adds: bool

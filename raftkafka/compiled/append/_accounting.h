@@ -76,15 +76,18 @@ static int note_batch(Sequences *table, const Batch *batch)
     PyObject *id = PyLong_FromLongLong(batch->fields[PRODUCER_ID]), *before, *after = NULL, *step = NULL;
     Producer producer;
     size_t size;
-    int count, is_noted = 0;
+    int count, opens, is_noted = 0;
 
+    before = find_producer(table, id, batch->fields, &producer, &count);
+    opens = before != NULL && reopens(&producer, count, batch->fields);
     /* Deleting the entry first keeps the most recent producers last. */
-    if ((before = find_producer(table, id, batch->fields, &producer, &count)) != NULL &&
-        (size = remember(&producer, count, batch)) &&
+    if (before != NULL && (size = remember(&producer, count, batch)) &&
         (step = Py_BuildValue("LOO", (long long)batch->fields[BASE_OFFSET], id, before)) != NULL &&
         (after = PyBytes_FromStringAndSize((const char *)&producer, (Py_ssize_t)size)) != NULL &&
         (before == Py_None || PyDict_DelItem(table->packed, id) == 0) &&
-        PyDict_SetItem(table->packed, id, after) == 0) {
+        PyDict_SetItem(table->packed, id, after) == 0 &&
+        (!opens || (expect(table->undecided, &PyDict_Type) &&
+                    PyDict_SetItem(table->undecided, id, PyTuple_GET_ITEM(step, 0)) == 0))) {
         PyObject_GC_UnTrack(step); /* numbers and bytes form no cycle */
         is_noted = has_succeeded(call_with(table->note_undo, Py_NewRef(step)));
     }

@@ -10,8 +10,9 @@
 
 #define ROW_COST (16 << 10) /* a row takes about as long as so many bytes */
 #define LIBRARY_TIMES 4     /* gzip and zstd take so many times as long as lz4 and snappy */
+#define OPENING_ROWS_MAX 16 /* as verifying.AT_ONCE_MAX */
 
-enum { HOOK_WRITABLE, HOOK_MAY_CONTINUE, HOOK_UNFOLD, HOOK_ROOM, HOOK_STORAGE_ERROR, HOOKS };
+enum { HOOK_WRITABLE, HOOK_MAY_CONTINUE, HOOK_MAY_OPEN, HOOK_UNFOLD, HOOK_ROOM, HOOK_STORAGE_ERROR, HOOKS };
 
 typedef struct {
     PyObject *target; /* a pair: `state`, and its partition */
@@ -92,17 +93,37 @@ static int find_rows(Frame *frame)
     return 1;
 }
 
+/* Whether the coordinator confirms that the row may begin a transaction. Nothing pauses between this and the write. */
+static int may_open(const Frame *frame, const Row *row, const int64_t *fields)
+{
+    Span name = frame->plain.head.transactional_id;
+    PyObject *answer;
+    int is_confirmed;
+
+    if (name.start == NULL || frame->found > OPENING_ROWS_MAX)
+        return 0;
+    answer = PyObject_CallFunction(frame->hooks[HOOK_MAY_OPEN], "N(LL)(O)", text_of(name),
+                                   (long long)fields[PRODUCER_ID], (long long)fields[PRODUCER_EPOCH],
+                                   PyTuple_GET_ITEM(row->target, 1));
+    is_confirmed = answer == Py_True;
+    Py_XDECREF(answer);
+    return is_confirmed;
+}
+
 static int admits_rows(const Frame *frame)
 {
     int64_t first[HEADER_FIELDS], later[HEADER_FIELDS];
 
     for (const Row *row = frame->rows; row < frame->rows + frame->found; row++) {
         int64_t *fields = row == frame->rows ? first : later;
+        int opens;
 
         if (!may_write(row->state) ||
-            !admits(row->state, row->batch.start, row->batch.size, row->state->leader_epoch, frame->now_ms, fields))
+            !admits(row->state, row->batch.start, row->batch.size, row->state->leader_epoch, frame->now_ms, fields,
+                    &opens) ||
+            (opens && !may_open(frame, row, fields)))
             return 0;
-        /* All batches continue one transaction, so the coordinator has nothing to verify. */
+        /* All batches belong to one transaction. */
         if (fields[ATTRIBUTES] & TRANSACTIONAL &&
             (fields[PRODUCER_ID] < 0 || fields[PRODUCER_ID] != first[PRODUCER_ID] ||
              fields[PRODUCER_EPOCH] != first[PRODUCER_EPOCH]))

@@ -17,6 +17,7 @@ from hypothesis import strategies as st
 from raftkafka.broker.produce.checks import CheckingProduce
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.requests.plain_requests import PlainRequests
+from raftkafka.broker.transactions.verifying import AT_ONCE_MAX
 from raftkafka.broker.turns import OF_LOOPS, Turns, turns
 from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.listeners.clients.plain import produce as plain_produce
@@ -27,6 +28,7 @@ from raftkafka.model.settings.values import FlushPolicy, Listener, NetworkSettin
 from raftkafka.ports.probe import NullProbe
 from raftkafka.record.build import encode_records, encode_values
 from raftkafka.record.header import TRANSACTIONAL, set_attributes
+from raftkafka.record.markers import Marker
 from tests.support.example_counts import examples
 from tests.support.kafka_messages import REQUESTS, built, response_class
 from tests.unit.broker.partitions.test_rows import REFUSALS, TOPIC_ID, change, files_up_to, lead, row, running
@@ -52,6 +54,7 @@ class Client(NullProbe):
         self.received, self.counted, self.dispatched = 0, [], 0
         self.has_needed_thread = False
         self.quotas = SimpleNamespace(active=False)
+        self.confirms = lambda *_: False
         clock = SimpleNamespace(now_ms=lambda: NOW_MS)
         self.checking = CheckingProduce(node.handler, replicas=node.replicas, clock=clock)
         image = SimpleNamespace(topic_ids={"orders": TOPIC_ID}, topics={TOPIC_ID: SimpleNamespace(name="orders")})
@@ -59,7 +62,7 @@ class Client(NullProbe):
             store=SimpleNamespace(image=image),
             replicas=node.replicas,
             clock=clock,
-            verifier=SimpleNamespace(queued={}),
+            verifier=SimpleNamespace(queued={}, is_confirmed=lambda *asked: self.confirms(*asked)),
             has_lease=lambda: node.has_lease,
             has_started=lambda: True,
         )
@@ -424,6 +427,30 @@ async def test_a_transaction_continues_without_the_dispatch_only_if_nothing_is_t
             frame([in_transaction(0, 1), second], transactional_id=None if obstacle == "no id" else "billing")
         )
         assert client.dispatched == (obstacle is not None)
+
+
+@pytest.mark.parametrize("obstacle", [None, "unconfirmed", "no id", "sequence", "queued", "too wide"])
+async def test_a_further_transaction_opens_without_the_dispatch_only_if_its_coordinator_confirms_each_row(obstacle):
+    def confirms(name, producer, partitions):
+        assert (name, producer) == ("billing", (7, 0))
+        return obstacle != "unconfirmed" or partitions == (node.partitions[0],)
+
+    count = AT_ONCE_MAX + 1 if obstacle == "too wide" else 2
+    async with running(count) as node:
+        for index, each in enumerate(node.partitions):
+            each.log.producers.allow(7, 0)
+            node.produce([row(*in_transaction(index, 0))])
+            each.append_marker(Marker(True, 0), producer_id=7, producer_epoch=0, epoch=each.leader_epoch, now_ms=NOW_MS)
+        client = await Client.connect(node)
+        client.confirms = confirms
+        if obstacle == "queued":
+            client.server._connection_context.plain_requests._verifying["billing"] = None
+        rows = [in_transaction(index, 1 + (obstacle == "sequence")) for index in range(count)]
+        await client.send(frame(rows, transactional_id=None if obstacle == "no id" else "billing"))
+        assert client.dispatched == (obstacle is not None)
+        for each in node.partitions:
+            assert each.log.producers.undecided == ({} if obstacle else {7: 4})
+            assert each.log.producers.entries[7].open_from == (-1 if obstacle else 4)
 
 
 async def test_another_client_id_reaches_the_dispatch_because_it_may_have_another_quota():
