@@ -1,4 +1,4 @@
-"""Deliberate bugs in plain frames: at least one for each invariant of ADR 65, with the story that finds it."""
+"""Deliberate bugs in plain frames: at least one for each of their invariants, with the story that finds it."""
 
 from __future__ import annotations
 

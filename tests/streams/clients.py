@@ -41,12 +41,15 @@ class Client:
         self._number = 0
         self._received, self._unsent = bytearray(), bytearray()
 
+    def connect(self, port: int = PORT) -> None:
+        self.wire = Wire(self.cluster.world.network.servers["node2", port], self._receive)
+        self._session, self.has_ended = ClientSession(response_max_bytes=1 << 30), False
+        self._unsent = bytearray(PREFACE if self.is_native else b"")
+
     def log_in(self) -> None:
         """Connect if necessary. On an open connection, the login renews the session."""
         if self.wire is None:
-            self.wire = Wire(self.cluster.world.network.servers["node2", PORT], self._receive)
-            self._session, self.has_ended = ClientSession(response_max_bytes=1 << 30), False
-            self._unsent = bytearray(PREFACE if self.is_native else b"")
+            self.connect()
         token = f"\0{self.user}\0{PASSWORD}".encode()
         if self.is_native:
             self.native(SaslHandshake(mechanism="PLAIN"))

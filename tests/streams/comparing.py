@@ -65,7 +65,23 @@ def _first_of_each_client(general: Transcript, plain: Transcript) -> Iterator[tu
 def _is_same(wanted: Event | None, got: Event | None) -> bool:
     if wanted is None or got is None or got.api in ("unasked", "unreadable"):
         return False
-    return abs(wanted.at - got.at) <= LATE_MAX_S and _normalised(wanted) == _normalised(got)
+    if abs(wanted.at - got.at) > LATE_MAX_S:
+        return False
+    return _normalised(wanted) == _normalised(got) or _is_reordered(wanted.shown, got.shown)
+
+
+def _is_reordered(wanted: Any, got: Any) -> bool:
+    """The entries of a session have no order. The general way puts those last that a thread has read."""
+    if not all(getattr(each, "session_id", 0) for each in (wanted, got)):
+        return False
+    one, other = _entries(wanted), _entries(got)
+    return wanted.throttle_time_ms == got.throttle_time_ms and one != other and sorted(one) == sorted(other)
+
+
+def _entries(response: Any) -> list[str]:
+    if isinstance(response, FetchResponse):
+        return [repr(replace(each, records=bytes(each.records))) for each in response.partitions]
+    return [f"{topic.topic} {topic.topic_id} {each!r}" for topic in response.responses for each in topic.partitions]
 
 
 def _normalised(event: Event) -> object:
