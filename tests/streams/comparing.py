@@ -50,6 +50,9 @@ def _is_same_total(name: str, key: Any, wanted: Any, plain: Transcript) -> bool:
     if (name, key) == ("requests", "PRODUCE"):
         # A plain write is counted when it is committed, also if its connection has ended by then.
         return 0 <= got - wanted <= plain.abandoned["Produce"]
+    if (name, key) == ("Kafka's requests", "OFFSET_COMMIT"):
+        # This metric counts a plain commit with its response, and any other when it is dispatched.
+        return 0 <= wanted - got <= plain.abandoned["OffsetCommit"]
     return got == wanted
 
 

@@ -16,6 +16,7 @@ from unittest.mock import patch
 
 from raftkafka.broker.access.audit import AUDIT_LOG
 from raftkafka.broker.requests.plain_requests import PlainRequests
+from raftkafka.broker.responses import timeouts
 from raftkafka.node.parts import listeners
 from tests.simulation import loop
 from tests.simulation.appends import in_python
@@ -83,6 +84,8 @@ def play(played: Play, way: Way) -> Transcript:
         # Work does not pause, because the two ways have different places to pause.
         stack.enter_context(patch.object(loop, "LOOK_S", 0.0))
         stack.enter_context(patch.object(ProcessDisk, "read_cold", _read_at_once))
+        # Each way has its own list of waiting writes, so a coarse step would expire different ones together.
+        stack.enter_context(patch.object(timeouts, "TIMEOUT_STEP_S", 0.001))
         for each, level in ((logger, logging.ERROR), (AUDIT_LOG, logging.INFO)):
             stack.enter_context(patch.multiple(each, handlers=[lines], propagate=False))
             stack.callback(each.setLevel, each.level)
