@@ -90,7 +90,8 @@ class Orders(Node):
     def hooks(self, **changes) -> sessionless.Hooks:
         targets = self.replicas.targets[TOPIC_ID]
         readable = {"orders": targets, TOPIC_ID: targets}.get
-        return sessionless.Hooks({}, readable, sessionless._aborted, object(), {}, True)._replace(**changes)
+        fixed = *sessionless.FILE_HOOKS, sessionless._STABLE_OFFSET_OF
+        return sessionless.Hooks(*fixed, {}, readable, sessionless._aborted, object(), {}, True)._replace(**changes)
 
     def attempt(self, answer, view, *, room_bytes=ROOM_BYTES, is_final=False, **changes):
         """The outcome of one of the twins, and the partitions that it has watched."""

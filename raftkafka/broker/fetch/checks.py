@@ -109,7 +109,7 @@ class FetchChecks:
 def may_read_tail(state: AppendState, leader_epoch: int, offset: int) -> bool:
     """Whether a consumer's row passes `FetchChecks.check` at a leader, and asks for an offset that only the log has.
 
-    Its twin has the same name in `compiled/append/_fetching.h`.
+    Its twin has the same name in `compiled/append/_fetch_rows.h`.
     """
     return (
         state.leader is not None

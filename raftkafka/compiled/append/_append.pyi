@@ -45,8 +45,16 @@ def append_frame(
 def settle_rows(request: Countdown, rows: _Rows, waits: bool, announce: Callable[[Any], None], /) -> bool:
     """Announce the rows that were written. With `waits`, `request` waits for their commits. True if a row has an error."""
 
-def read_tail(state: AppendState, offset: int, end: int, max_bytes: int, /) -> bytes | None:
-    """As `storage.read.tail.read_tail_in_python`."""
+def read_tail(
+    descriptor_of: Callable[[File], int],
+    read: Callable[[File, int, int], Bytes | None],
+    state: AppendState,
+    offset: int,
+    end: int,
+    max_bytes: int,
+    /,
+) -> bytes | None:
+    """As `storage.read.tail.read_tail_in_python`. It calls `read` if a read through the descriptor fails."""
 
 def answer_fetch(hooks: tuple[Any, ...], client_id: str, view: memoryview, room_bytes: int, is_final: bool, /) -> Any:
     """As `listeners.clients.plain.sessionless.answer_fetch_in_python`, but for frames of any size."""

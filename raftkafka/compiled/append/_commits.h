@@ -55,10 +55,6 @@ static int settle_row(Countdown *request, PyObject *row, int waits, PyObject *tw
 
 /* ---- The entries of a commit ---- */
 
-typedef struct {
-    PyObject *descriptor_of, *read;
-} FileHooks;
-
 static int has_name(int descriptor)
 {
 #ifdef STATX_NLINK

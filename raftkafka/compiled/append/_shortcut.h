@@ -102,9 +102,9 @@ static int may_open(const Frame *frame, const Row *row, const int64_t *fields)
 
     if (name.start == NULL || frame->found > OPENING_ROWS_MAX)
         return 0;
-    answer = PyObject_CallFunction(frame->hooks[HOOK_MAY_OPEN], "N(LL)(O)", text_of(name),
-                                   (long long)fields[PRODUCER_ID], (long long)fields[PRODUCER_EPOCH],
-                                   PyTuple_GET_ITEM(row->target, 1));
+    answer =
+        PyObject_CallFunction(frame->hooks[HOOK_MAY_OPEN], "N(LL)(O)", text_of(name), (long long)fields[PRODUCER_ID],
+                              (long long)fields[PRODUCER_EPOCH], PyTuple_GET_ITEM(row->target, 1));
     is_confirmed = answer == Py_True;
     Py_XDECREF(answer);
     return is_confirmed;

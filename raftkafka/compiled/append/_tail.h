@@ -13,8 +13,6 @@
 
 enum { INDEX_ENTRY_BYTES = 8, SKIPPED_MAX_BYTES = 72 << 10 };
 
-static PyObject *descriptor_name;
-
 /* The part of a segment that has the wanted batches. `indexed` is the last offset of its first batch, or -1. */
 typedef struct {
     int64_t start, stop, indexed;
@@ -53,9 +51,9 @@ static Window window_of(const SegmentEnd *segment, int64_t offset, int64_t end)
 }
 
 /* As File.read_cached. The read never waits for the device, so it keeps the GIL. */
-static PyObject *read_cached(PyObject *file, int64_t position, int64_t size)
+static PyObject *read_cached(const FileHooks *hooks, PyObject *file, int64_t position, int64_t size)
 {
-    PyObject *number = PyObject_GetAttr(file, descriptor_name), *chunk;
+    PyObject *number = PyObject_CallOneArg(hooks->descriptor_of, file), *chunk;
     int64_t descriptor;
     int is_known = number != NULL && as_number(number, &descriptor);
 
@@ -68,7 +66,7 @@ static PyObject *read_cached(PyObject *file, int64_t position, int64_t size)
             return chunk;
         Py_DECREF(chunk);
     }
-    return PyObject_CallMethod(file, "read_cached", "LL", (long long)position, (long long)size);
+    return PyObject_CallFunction(hooks->read, "OLL", file, (long long)position, (long long)size);
 }
 
 /* The position of the batch with `offset`, or -1 unless the batches up to it continue the index entry. */
@@ -102,7 +100,8 @@ static PyObject *verified(const Py_buffer *chunk, int64_t position, int64_t end,
 }
 
 /* NULL without an exception leaves the read to the general way. */
-static PyObject *tail_of(const AppendState *state, int64_t offset, int64_t end, int64_t max_bytes)
+static PyObject *tail_of(const FileHooks *hooks, const AppendState *state, int64_t offset, int64_t end,
+                         int64_t max_bytes)
 {
     const SegmentEnd *segment = expect(state->segment, &SegmentEnd_type);
     PyObject *file, *chunk, *records = NULL;
@@ -119,7 +118,7 @@ static PyObject *tail_of(const AppendState *state, int64_t offset, int64_t end, 
 
     if (window.stop <= window.start || window.stop - window.start > max_bytes + SKIPPED_MAX_BYTES)
         return NULL;
-    chunk = read_cached(file = Py_NewRef(segment->file), window.start, window.stop - window.start);
+    chunk = read_cached(hooks, file = Py_NewRef(segment->file), window.start, window.stop - window.start);
     Py_DECREF(file);
     if (chunk != NULL && chunk != Py_None && PyObject_GetBuffer(chunk, &bytes, PyBUF_SIMPLE) == 0) {
         int64_t position = position_in(&bytes, window.indexed, base_offset, offset);

@@ -9,17 +9,16 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable
+from functools import partial
+from operator import attrgetter
 from struct import Struct
 from typing import Final
 
 from raftkafka.compiled import COMPILED
-from raftkafka.ports.disk import Bytes
+from raftkafka.ports.disk import Bytes, File
 from raftkafka.replica.append_state import IS_COMPILED, AppendState, SegmentEnd
 from raftkafka.storage.batches import walk
 from raftkafka.storage.read.runs import sound_run_in_python
-
-if IS_COMPILED:
-    from raftkafka.compiled.append._append import read_tail
 
 SKIPPED_MAX_BYTES: Final = 72 << 10
 """How much a read may take in besides its records. It begins at an indexed batch, which is usually an earlier one."""
@@ -28,6 +27,19 @@ ReadTail = Callable[[AppendState, int, int, int], bytes | None]
 
 _ENTRY: Final = Struct(">II")
 _RULES: Final = Struct("=4q").pack
+
+
+def _read_cached(file: File, position: int, size: int) -> Bytes | None:
+    return file.read_cached(position, size)
+
+
+FILE_HOOKS: Final = attrgetter("descriptor"), _read_cached
+"""How the compiled code reads a file."""
+
+if IS_COMPILED:
+    from raftkafka.compiled.append import _append
+
+    read_tail = partial(_append.read_tail, *FILE_HOOKS)
 
 
 def tail_reader() -> ReadTail:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from operator import attrgetter
 from typing import Any, Final, NamedTuple, cast
 
 from raftkafka.broker.fetch.checks import has_enough, may_read_tail
@@ -24,7 +25,7 @@ from raftkafka.model.rights import AclOperation
 from raftkafka.replica.aborted import Aborted
 from raftkafka.replica.append_state import IS_COMPILED
 from raftkafka.replica.fetch_session import FINAL_EPOCH, NO_SESSION
-from raftkafka.storage.read.tail import read_tail_in_python
+from raftkafka.storage.read.tail import FILE_HOOKS, read_tail_in_python
 from raftkafka.wire.kafka import plain_fetch
 from raftkafka.wire.kafka.plain_fetch import PlainFetch
 
@@ -49,6 +50,8 @@ Answer = tuple[bytes, Served] | int | list[bytes] | bool | None
 - False for a frame with a session, and None for any other frame that is not plain.
 """
 
+_STABLE_OFFSET_OF: Final = attrgetter("last_stable_offset")
+
 _Row = tuple[Partition, int, int, int, int, int, int, int]
 """A partition, its index, the offset, the end of its readable records, the limit, and the offsets of its entry."""
 
@@ -56,6 +59,9 @@ _Row = tuple[Partition, int, int, int, int, int, int, int]
 class Hooks(NamedTuple):
     """What an attempt needs of its connection."""
 
+    descriptor_of: Callable[..., int]
+    read: Callable[..., object]
+    stable_offset_of: Callable[[Partition], int]
     known: dict[str | bytes, Targets]
     """The partitions of the topics that the client may read, by the name or the id."""
     readable: Callable[[str | bytes], Targets | None]
@@ -81,7 +87,8 @@ class Sessionless:
         self._answer = answer_fetch if IS_COMPILED and COMPILED.get() else answer_fetch_in_python
         known: dict[str | bytes, Targets] = {}
         ignores_racks = cast(FetchHandler, broker.routes[Fetch]).checks.select_replica is None
-        self._hooks = Hooks(known, partial(_learn, broker, context, known), _aborted, parking, {}, ignores_racks)
+        readable = partial(_learn, broker, context, known)
+        self._hooks = Hooks(*FILE_HOOKS, _STABLE_OFFSET_OF, known, readable, _aborted, parking, {}, ignores_racks)
 
     def answer(self, view: memoryview, room_bytes: int) -> Answer:
         """Raises StorageError if a read fails."""
