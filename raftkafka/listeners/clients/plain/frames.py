@@ -1,4 +1,4 @@
-"""Offers the frames of one connection to their takers, in the connection's job or in a round (ADR 65). Layer 4.
+"""Offers the frames of one connection to their takers, in the connection's job or in a round (ADR 62). Layer 4.
 
 Invariants: a frame is offered only while the dispatch would take it: the client is logged in, no limit of the
 connection is reached, and neither a quota of time nor a fault of a test cluster applies. Responses leave in the order
