@@ -136,6 +136,17 @@ _REQUESTS: Final = Row(
             no_data="no Kafka clients",
         ),
         Panel(
+            title="Share of plain frames",
+            unit="percentunit",
+            queries={
+                "{{api}}": 'rate(raftkafka_plain_frames_total{cluster="$cluster", instance="$node"}[$__rate_interval])'
+                ' / rate(raftkafka_request_duration_seconds_count{cluster="$cluster", instance="$node"}[$__rate_interval])',
+            },
+            description="The other requests cost several times as much. Errors, throttling, backlogs and tracing cause them.",
+            runbook="event-loop-stalls",
+            no_data="no plain frames",
+        ),
+        Panel(
             title="Waiting requests",
             unit="short",
             queries={
