@@ -40,7 +40,7 @@ class SessionFetch:
     """
 
     __slots__ = (
-        "_broker", "_checks", "_context", "_gathers", "_handler", "_is_interrupted", "_is_kept", "_now", "_read_tail",
+        "_broker", "_checks", "_context", "_gathers", "_handler", "_is_interrupted", "_is_kept", "_last_epoch", "_now", "_read_tail",
         "_request", "_session", "_wake", "served",
     )  # fmt: skip
 
@@ -55,6 +55,7 @@ class SessionFetch:
         self._read_tail = tail_reader()
         self._session: FetchSession | None = None
         self._is_interrupted = self._gathers = False
+        self._last_epoch = 0
         self._is_kept = False
         """Whether the gathering has its wake-up."""
         self.served: Served = ()
@@ -62,8 +63,9 @@ class SessionFetch:
     def is_heavy(self) -> bool:
         """Whether the connection's session reads so much that decoding its next frame would probably be in vain."""
         session = self._session
-        if session is None or not session.is_kept:
-            return False
+        if session is None or session.epoch == self._last_epoch:
+            return False  # the client has left that session
+        self._last_epoch = session.epoch
         return session.last_bytes > ALLOWANCE_BYTES or len(session.due) > DUE_MAX
 
     def begin(self, request: Fetch, topics: Topics, now: float) -> bool:
@@ -95,7 +97,8 @@ class SessionFetch:
         """
         session, request = self._session, self._request
         assert session is not None
-        if self._is_interrupted:
+        # An evicted session is interrupted only after its successor has begun, which may pause.
+        if self._is_interrupted or not session.is_kept:
             self.served = ()
             return []  # the rows stay due, as for `DelayedFetch.interrupt`
         if self._gathers and not is_final:
