@@ -24,8 +24,8 @@ ROUND_MIN_S: Final = 0.001
 QUIET_ROUNDS: Final = 2
 """A wait ends if nothing is appended or committed for the time of this many rounds."""
 WAIT_MAX_S: Final = 0.05
-APPENDS_MIN: Final = 8
-"""Fewer appends often come together by chance, so many trials would delay producers that send at their own pace."""
+APPENDS_MIN: Final = 2
+"""A lone append has nothing to share its round with."""
 UNCOMMITTED_MAX_BYTES: Final = 1 << 20
 """A larger round costs mostly for its bytes, and these move faster if the leader and its followers work side by side."""
 LATE_SHARE: Final = 1 / 8

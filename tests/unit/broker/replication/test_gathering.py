@@ -110,8 +110,9 @@ async def test_a_wait_ends_although_appends_keep_coming(cluster):
 
 
 @pytest.mark.long
-async def test_producers_with_their_own_pace_are_rarely_delayed(cluster):
-    random, per_round = Random(1), gathering.APPENDS_MIN
+@pytest.mark.parametrize("per_round", [1, 2, 4, 8])
+async def test_producers_with_their_own_pace_are_rarely_delayed(cluster, per_round):
+    random = Random(1)
     for _ in range(1_000 * per_round):
         await asyncio.sleep(random.expovariate(per_round / ROUND_S))
         cluster.start(cluster.send())
