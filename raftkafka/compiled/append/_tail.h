@@ -50,6 +50,28 @@ static Window window_of(const SegmentEnd *segment, int64_t offset, int64_t end)
     return window;
 }
 
+/* At most what the general way counts toward `min_bytes` for the batches from `offset` up to `end`. */
+static int64_t backlog_bytes(const AppendState *state, int64_t offset, int64_t end)
+{
+    const SegmentEnd *segment = expect(state->segment, &SegmentEnd_type);
+
+    if (segment == NULL || segment->base_offset < 0 || end <= segment->base_offset)
+        return 0;
+    if (offset < segment->base_offset)
+        return INT32_MAX;
+    if (segment->offset_entries == NULL || !PyByteArray_Check(segment->offset_entries))
+        return 0;
+    const uint8_t *entries = (const uint8_t *)PyByteArray_AS_STRING(segment->offset_entries);
+    Py_ssize_t count = PyByteArray_GET_SIZE(segment->offset_entries) / INDEX_ENTRY_BYTES;
+    Py_ssize_t first = entries_below(entries, count, offset - segment->base_offset);
+    Py_ssize_t last = entries_below(entries, count, end - segment->base_offset) - 1;
+
+    if (first >= last)
+        return 0;
+    return (int64_t)big_endian_32(entries + INDEX_ENTRY_BYTES * last + 4) -
+           big_endian_32(entries + INDEX_ENTRY_BYTES * first + 4);
+}
+
 /* As File.read_cached. The read never waits for the device, so it keeps the GIL. */
 static PyObject *read_cached(const FileHooks *hooks, PyObject *file, int64_t position, int64_t size)
 {

@@ -27,6 +27,7 @@ ReadTail = Callable[[AppendState, int, int, int], bytes | None]
 
 _ENTRY: Final = Struct(">II")
 _RULES: Final = Struct("=4q").pack
+_INT32_MAX: Final = 2**31 - 1
 
 
 def _read_cached(file: File, position: int, size: int) -> Bytes | None:
@@ -77,19 +78,38 @@ def read_tail_in_python(state: AppendState, offset: int, end: int, max_bytes: in
     return bytes(records[:size]) if size and next_offset == end and not empty else None
 
 
+def backlog_bytes(state: AppendState, offset: int, end: int) -> int:
+    """At most what the general way counts toward `min_bytes` for the batches from `offset` up to `end`. It reads no file."""
+    segment = state.segment
+    if end <= segment.base_offset:
+        return 0
+    if offset < segment.base_offset:
+        return _INT32_MAX  # A read ends with its segment, so waiting would not add to it.
+    if (entries := segment.offset_entries) is None:
+        return 0
+    first = _entries_below(entries, offset - segment.base_offset)
+    last = _entries_below(entries, end - segment.base_offset) - 1
+    return _entry(entries, last)[1] - _entry(entries, first)[1] if first < last else 0
+
+
 def _window_of(segment: SegmentEnd, entries: bytearray, offset: int, end: int) -> tuple[int, int, int]:
     """The positions between which the batches lie, and the last offset of the batch at the first position, or -1."""
-    places = range(0, len(entries) - _ENTRY.size + 1, _ENTRY.size)
-
-    def last_offset(place: int) -> int:
-        return segment.base_offset + int.from_bytes(entries[place : place + 4])
-
-    first = bisect_left(places, offset + 1, key=last_offset) - 1
-    following = bisect_left(places, end, key=last_offset)
-    stop = _ENTRY.unpack_from(entries, places[following])[1] if following < len(places) else segment.size
+    first = _entries_below(entries, offset - segment.base_offset + 1) - 1
+    following = _entries_below(entries, end - segment.base_offset)
+    stop = _entry(entries, following)[1] if following < len(entries) // _ENTRY.size else segment.size
     if first < 0:
         return 0, stop, -1
-    return _ENTRY.unpack_from(entries, places[first])[1], stop, last_offset(places[first])
+    relative, start = _entry(entries, first)
+    return start, stop, segment.base_offset + relative
+
+
+def _entries_below(entries: bytearray, relative: int) -> int:
+    return bisect_left(range(len(entries) // _ENTRY.size), relative, key=lambda at: _entry(entries, at)[0])
+
+
+def _entry(entries: bytearray, at: int) -> tuple[int, int]:
+    """The last offset of a batch, relative to the segment, and its position."""
+    return _ENTRY.unpack_from(entries, at * _ENTRY.size)
 
 
 def _first_in(chunk: Bytes, indexed: int, expected: int, offset: int) -> tuple[int, int] | None:

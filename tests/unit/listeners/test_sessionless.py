@@ -135,7 +135,20 @@ async def test_records_beyond_a_limit_are_left_to_the_dispatch_with_the_quiet_en
             if lack:
                 assert [*map(bool, outcome)] == [False, True, False]
             assert (await node.dispatched(frame, outcome) if lack else outcome[0]) == await node.dispatched(frame)
-    assert attempt(fetch_frame(HIGH, rows, min_bytes=2), room_bytes=1) is None
+
+
+@pytest.mark.parametrize("has_rolled", [False, True])
+async def test_the_dispatch_gets_quiet_entries_only_if_it_does_not_wait(node, attempt, has_rolled):
+    if has_rolled:
+        node.partitions[PLAIN].log._segments.roll()
+        node.transact(node.partitions[PLAIN], 5, commits=True)
+    shortened = set()
+    for offset, limit, min_bytes in product(range(12), (1, 150, 9_999), (1, 2, 100, 200, 400, 9_999)):
+        frame = fetch_frame(HIGH, [(PLAIN, offset), ENDS[TRANSACTIONS]], limit=limit, min_bytes=min_bytes)
+        if (outcome := attempt(frame, room_bytes=1)) is not None:
+            shortened.add(min_bytes)
+            assert await node.dispatched(frame, outcome) == await node.dispatched(frame) is not None
+    assert shortened == ({1, 2, 100, 200, 400, 9_999} if has_rolled else {1, 2, 100})
 
 
 @pytest.mark.parametrize(("excess", "kind"), [(0, tuple), (1, list)])

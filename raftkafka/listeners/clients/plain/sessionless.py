@@ -25,7 +25,7 @@ from raftkafka.model.rights import AclOperation
 from raftkafka.replica.aborted import Aborted
 from raftkafka.replica.append_state import IS_COMPILED
 from raftkafka.replica.fetch_session import FINAL_EPOCH, NO_SESSION
-from raftkafka.storage.read.tail import FILE_HOOKS, read_tail_in_python
+from raftkafka.storage.read.tail import FILE_HOOKS, backlog_bytes, read_tail_in_python
 from raftkafka.wire.kafka import plain_fetch
 from raftkafka.wire.kafka.plain_fetch import PlainFetch
 
@@ -138,7 +138,7 @@ def answer_fetch_in_python(
     if unread and len({row[0] for row in rows}) < len(rows):
         return None
     if (found := _read(frame, hooks, unread, room_bytes)) is None:
-        return _quiet_entries(frame, rows) if frame.min_bytes <= 1 else None
+        return _quiet_entries(frame, rows) if _is_answered_at_once(frame, unread) else None
     served = [(partition, len(records)) for partition, (records, _) in found.items()]
     if (
         is_final
@@ -194,6 +194,12 @@ def _read(
         if aborted_left < 0:
             return None
     return found
+
+
+def _is_answered_at_once(frame: PlainFetch, unread: list[_Row]) -> bool:
+    """The general way must not wait with a part of the rows: the others would not wake it."""
+    sizes = [min(backlog_bytes(row[0].appender, row[2], row[3]), row[4]) for row in unread]
+    return has_enough(max(1, sum([size for size in sizes if size > 0])), frame.min_bytes, frame.max_bytes)
 
 
 def _quiet_entries(frame: PlainFetch, rows: list[_Row]) -> list[bytes]:

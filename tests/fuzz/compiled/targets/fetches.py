@@ -27,6 +27,7 @@ def seeds():
             fetch_frame(version, [(PLAIN, 4), (TRANSACTIONS, 0)], [(UNCOMMITTED, 2)], **committed),
             fetch_frame(version, [(PLAIN, 12), (UNCOMMITTED, 4), (TRANSACTIONS, 5)], rack_id="east", **committed),
             fetch_frame(version, [(UNCOMMITTED, 1), (PLAIN, 12)], limit=100, **committed),
+            fetch_frame(version, [(PLAIN, 0), (TRANSACTIONS, 5)], limit=300, min_bytes=100),
             fetch_frame(version, [(TRANSACTIONS, 1)], min_bytes=400, isolation_level=1, epoch=0),
         )
         yield from (bytes([FITS_LENGTH | (version % 3 == 0) * _IS_FINAL, 255]) + each for each in frames)
