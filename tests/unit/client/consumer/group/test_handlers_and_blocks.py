@@ -224,20 +224,20 @@ async def test_reading_waits_for_room_in_the_producer(cluster, topic, member_of,
 
 async def test_each_running_handler_may_overdraw_the_buffer_within_a_limit(cluster, topic, member_of, monkeypatch):
     async def handle(record) -> None:
-        running.add(record.partition)
-        await until(lambda: len(running) == 3)
+        await barrier.wait()
         for _ in range(4):
             producer.send("out", bytes(1_000))
-        sent.add(record.partition)
-        if len(sent) == 3:
+        # A handler that ends would flush the outputs, which renews the overdraft.
+        if await barrier.wait() == 0:
             with pytest.raises(BufferFullError):
                 [producer.send("out", bytes(1_000)) for _ in range(10)]
             consumer.drain()
+        await barrier.wait()
 
     monkeypatch.setattr(losses, "OVERDRAFT_BYTES", 5_000)
     topic(partitions=3, records=1)
     cluster.add_topic("out", 1)
-    running, sent = set(), set()
+    barrier = asyncio.Barrier(3)
     producer = Producer("b1:9092", connect=cluster.connect, random=Random(1), linger_ms=60_000, buffer_memory=5_000)
     async with member_of() as consumer, producer:
         consumer.subscribe(["t"])
