@@ -189,6 +189,8 @@ def leader_after_downgrade(found: Difference) -> Predictions:
         is_open = other["group state"] == "PreparingRebalance" and (is_open or "group epoch" in one)
     joins = [key.removesuffix(" leader") for key in kafkas if key.endswith(" leader")]
     members = [" ".join(line.split()[:2]) for line in kafkas["group members"]] if is_open and joins else []
+    # The leader's response may list a member whose id the client learns only in this step.
+    members = next(filter(None, [members and kafkas[f"{each} members"] for each in joins]), members)
     for leader, _ in map(str.split, members):
         yield {f"{each} leader": leader for each in joins} | {
             f"{each} members": members if kafkas[f"{each} member"] == leader else [] for each in joins
