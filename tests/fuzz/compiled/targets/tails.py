@@ -61,7 +61,9 @@ async def _check(flags, offset, end, max_bytes, edits):
     os.close(descriptor)
     assert records == read_tail_in_python(state, offset, end, max_bytes)
     if records is not None:
-        assert records == log.reads.read(offset, max_bytes=max_bytes, end=end).records
+        limits = {"max_bytes": max_bytes, "end": end}
+        general = log.reads.read(offset, **limits) or await log.reads.read_cold(offset, **limits)
+        assert records == general.records
     log.close(to_be_deleted=True)
 
 
