@@ -15,8 +15,9 @@ from crc32c import crc32c
 from raftkafka.listeners.clients.plain.produce import ProduceTaker
 from raftkafka.model.settings.values import FlushPolicy
 from raftkafka.record.build import encode_records
+from raftkafka.record.markers import Marker
 from tests.fuzz.compiled.inputs import FITS_LENGTH, KEEPS_CHECKSUMS, exact
-from tests.unit.broker.partitions.test_rows import Node, lead
+from tests.unit.broker.partitions.test_rows import Node, lead, row
 from tests.unit.listeners.test_plain_frames import Client, frame, in_transaction, plain
 from tests.unit.storage.conftest import Logs
 from tests.unit.storage.test_kernels import NOW_MS, compressed
@@ -40,6 +41,9 @@ def seeds():
         )
         yield bytes([flags]) + b"".join(
             frame([in_transaction(0, at)], version=version, transactional_id="billing") for at in range(2)
+        )
+        yield bytes([flags]) + b"".join(
+            frame([in_transaction(2, at)], version=version, transactional_id="billing") for at in (1, 2)
         )
 
 
@@ -66,7 +70,13 @@ async def _history(flags, frames, takes_frames):
     node = Node(FlushPolicy.GROUP if flags & _SYNCS else FlushPolicy.OS, Logs().disk(), "")
     for _ in range(3):
         await node.add({})
-    node.partitions[0].log.producers.allow(7, 0)
+    # The producer may begin its first transaction in partition 0, and a further one in partition 2.
+    first, _, further = node.partitions
+    further.log.producers.allow(7, 0)
+    node.produce([row(*in_transaction(2, 0))])
+    further.append_marker(Marker(True, 0), producer_id=7, producer_epoch=0, epoch=further.leader_epoch, now_ms=NOW_MS)
+    for each in (first, further):
+        each.log.producers.allow(7, 0)
     if flags & _IS_REPLICATED:
         lead(node.partitions[1], replicas=(1, 2), isr=(1, 2))
     for _ in range(2):
@@ -77,6 +87,8 @@ async def _history(flags, frames, takes_frames):
         taker = ProduceTaker(client.connection._plain)
         on_copy = SimpleNamespace(api=taker.api, take=_on_copy(taker.take), detach=taker.detach)
         client.connection._plain._takers[taker.api.api_key] = on_copy
+        client.connection._plain._makers = {taker.api.api_key: ProduceTaker}  # the node serves no other API
+        client.confirms = lambda *_: True
     await client.send(frames)
     state = repr(client.state())
     for each in node.partitions:
