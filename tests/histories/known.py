@@ -504,6 +504,14 @@ KNOWN: Final = (
         coordinators.commit_to_no_group,
     ),
     Known(
+        "consumer protocol: commit for a deleted topic",
+        "While a member holds a partition of a deleted topic, its commit by name for another partition with that number "
+        "fails with UNKNOWN_TOPIC_OR_PARTITION, unless it holds that one too. Kafka stores the offset.",
+        "The name may be that of a new topic, whose first records the group would then skip.",
+        coordinators.commit_for_deleted_topic,
+        diverges=True,
+    ),
+    Known(
         "OffsetFetch of all topics",
         "With `require_stable`, a partition whose first offset is in an open transaction gets UNSTABLE_OFFSET_COMMIT. Kafka "
         "leaves the partition out.",

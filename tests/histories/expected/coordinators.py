@@ -67,6 +67,27 @@ def commit_to_no_group(found: Difference) -> Predictions:
             yield {found.key: "ILLEGAL_GENERATION"}
 
 
+@predicts("OffsetCommit", "TxnOffsetCommit")
+def commit_for_deleted_topic(found: Difference) -> Predictions:
+    """A member holds its partitions, also those that it must release, until its epoch changes."""
+    step, epoch = found.step, None
+    if step.member is None or step.version >= 10:
+        return
+    symbol, held, gone = step.group + step.member, set(), set()
+    for earlier, answer in found.our_past:
+        if earlier.api == "DeleteTopics" and answer.get("error") == "NONE":
+            deleted = {place for place in held if topic_of(place) == earlier.topic}
+            held -= deleted
+            gone |= {place.partition("/")[2] for place in deleted}
+        elif "group epochs" in answer and earlier.group == step.group:
+            if (latest := dict(answer["group epochs"]).get(symbol)) != epoch:
+                epoch, held, gone = latest, set(), set()
+            held.update(dict(answer["group assignments"]).get(symbol, ()))
+    codes = {place: found.kafkas_answer.get(f"{place} error") for place in step.places if place not in held}
+    outdated = [place for place, code in codes.items() if place.partition("/")[2] in gone and not is_refusal(code)]
+    yield {f"{place} error": "UNKNOWN_TOPIC_OR_PARTITION" for place in outdated}
+
+
 @predicts("OffsetFetch")
 def first_offset_is_unstable(found: Difference) -> Predictions:
     """Kafka leaves out a partition for which an open transaction has sent an offset."""
