@@ -85,7 +85,11 @@ def commit_for_deleted_topic(found: Difference) -> Predictions:
             held.update(dict(answer["group assignments"]).get(symbol, ()))
     codes = {place: found.kafkas_answer.get(f"{place} error") for place in step.places if place not in held}
     outdated = [place for place, code in codes.items() if place.partition("/")[2] in gone and not is_refusal(code)]
-    yield {f"{place} error": "UNKNOWN_TOPIC_OR_PARTITION" for place in outdated}
+    refused = {f"{place} error": "UNKNOWN_TOPIC_OR_PARTITION" for place in outdated}
+    yield refused
+    # A request without an accepted offset begins no transaction.
+    if refused and step.api == "TxnOffsetCommit" and "NONE" not in found.our_answer.values():
+        yield refused | Logs(found.our_past).transactions.get(step.producer, {})
 
 
 @predicts("OffsetFetch")
