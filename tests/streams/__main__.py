@@ -1,4 +1,8 @@
-"""Plays generated streams of frames on the general way and as plain frames, and prints what differs."""
+"""Plays generated streams of frames on the general way and as plain frames, and prints what differs.
+
+The ways may serve simultaneous requests of different connections in another order. If a replica goes offline or loses its
+leader at that very moment, both responses are right. About one fresh seed in 25 reports such a race.
+"""
 
 from __future__ import annotations
 

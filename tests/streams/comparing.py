@@ -47,9 +47,9 @@ def differences(general: Transcript, plain: Transcript) -> list[str]:
 
 def _is_same_total(name: str, key: Any, wanted: Any, plain: Transcript) -> bool:
     got = plain.totals[name].get(key)
-    if (name, key) == ("requests", "PRODUCE"):
-        # A plain write is counted when it is committed, also if its connection has ended by then.
-        return 0 <= got - wanted <= plain.abandoned["Produce"]
+    if (name, key) == ("requests", "PRODUCE") or (name == "errors" and key[0] == "PRODUCE"):
+        # A plain write is counted when its wait is over, also if its connection has ended by then.
+        return 0 <= (got or 0) - (wanted or 0) <= plain.abandoned["Produce"]
     if (name, key) == ("Kafka's requests", "OFFSET_COMMIT"):
         # This metric counts a plain commit with its response, and any other when it is dispatched.
         return 0 <= wanted - got <= plain.abandoned["OffsetCommit"]

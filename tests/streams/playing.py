@@ -11,10 +11,12 @@ from contextlib import ExitStack, nullcontext
 from dataclasses import dataclass, field
 from enum import Enum
 from functools import partial
+from math import inf
 from typing import Any
 from unittest.mock import patch
 
 from raftkafka.broker.access.audit import AUDIT_LOG
+from raftkafka.broker.replication import gathering
 from raftkafka.broker.requests.plain_requests import PlainRequests
 from raftkafka.broker.responses import timeouts
 from raftkafka.node.parts import listeners
@@ -86,6 +88,8 @@ def play(played: Play, way: Way) -> Transcript:
         stack.enter_context(patch.object(ProcessDisk, "read_cold", _read_at_once))
         # Each way has its own list of waiting writes, so a coarse step would expire different ones together.
         stack.enter_context(patch.object(timeouts, "TIMEOUT_STEP_S", 0.001))
+        # The ways take pipelined writes in different loop iterations, so only one of them might wait for more.
+        stack.enter_context(patch.object(gathering, "APPENDS_MIN", inf))
         for each, level in ((logger, logging.ERROR), (AUDIT_LOG, logging.INFO)):
             stack.enter_context(patch.multiple(each, handlers=[lines], propagate=False))
             stack.callback(each.setLevel, each.level)
