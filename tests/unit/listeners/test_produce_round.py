@@ -1,11 +1,13 @@
 """Producers that are served together keep the order, the limits and the isolation of their own connections."""
 
 import asyncio
+from types import SimpleNamespace
 
 import pytest
 
 from raftkafka.broker.turns import OF_LOOPS, TURN_S, Turns
 from raftkafka.listeners.clients.plain import produce as plain_produce
+from raftkafka.listeners.clients.plain.round import REST_MAX_S
 from raftkafka.model.settings.values import FlushPolicy
 from tests.unit.broker.partitions.test_rows import REFUSALS, running
 from tests.unit.listeners.test_plain_frames import Client, frame, plain
@@ -36,6 +38,21 @@ async def test_a_round_answers_all_producers_without_their_jobs():
         assert not any(each.connection._job.function for each in clients)
         await asyncio.sleep(0)
         assert [each.rows() for each in clients] == [[[(0, offset)]] for offset in (5, 6, 7)]
+
+
+async def test_the_round_after_a_long_frame_waits_once_and_within_a_limit():
+    OF_LOOPS[asyncio.get_running_loop()] = Turns(now=lambda: 0.0)
+    async with running(1) as node:
+        [client] = await producers(node, 1)
+        shared, timers = client.connection._plain.round, []
+        shared._loop = SimpleNamespace(call_soon=shared._loop.call_soon, call_later=lambda *given: timers.append(given))
+        shared.step.rest_s = 60.0
+        arrive(client, frame(plain(0)))
+        await asyncio.sleep(0)
+        [(delay_s, resume)] = timers
+        assert (delay_s, client.rows()) == (REST_MAX_S, [])
+        resume()
+        assert (len(timers), client.rows()) == (1, [[(0, 3)]])
 
 
 @pytest.mark.long

@@ -27,7 +27,7 @@ class KafkaFetchTaker(FetchTaker):
         super().detach()
 
     def _attempt(self, view: memoryview, room_bytes: int, step: Step) -> Outcome:
-        outcome: Any = self._request is None and self._sessionless.answer(view, room_bytes)
+        outcome: Any = self._request is None and self._sessionless.answer(view, room_bytes, step)
         if outcome is False:
             return self._attempt_in_session(view, room_bytes, step)
         if type(outcome) is list:

@@ -26,6 +26,7 @@ STEP_COST: Final = 1 << 20
 """A step cannot pause, so it begins no frame beyond this cost: that of appending 1 MiB, or 64 rows."""
 ROW_COST: Final = 16 << 10
 """The cost of a small frame, or of one row that needs a system call."""
+REST_MAX_S: Final = 0.005
 
 Writes = list[tuple[Callable[[bytes], None], bytes]]
 
@@ -50,6 +51,7 @@ class Step:
         "may_poll",
         "now_ms",
         "produced",
+        "rest_s",
     )
 
     def __init__(self, broker: PlainRequests, probe: Probe) -> None:
@@ -61,6 +63,10 @@ class Step:
         self.has_lease = False
         self.may_poll = False
         """Whether a client has got all its responses soon after its request, so that its next one may follow at once."""
+        self.rest_s = 0.0
+        """A taker adds the time of a frame that takes most of a turn. The next round then waits as long, because a write
+        passes several callbacks on its way to the disk and back, and would wait for such a frame before each.
+        """
 
     def begin(self) -> None:
         broker = self._broker
@@ -116,6 +122,10 @@ class Round:
 
     def _run(self) -> None:
         members, woken = self.members, self.woken
+        if self.step.rest_s:
+            self._loop.call_later(min(self.step.rest_s, REST_MAX_S), self._run)
+            self.step.rest_s = 0.0
+            return
         try:
             while (members or woken) and self._turns.run_if_time_left(self._take_step):
                 pass

@@ -19,6 +19,7 @@ from raftkafka.broker.partitions.replicas import Targets
 from raftkafka.broker.requests.plain_requests import PlainRequests, Served
 from raftkafka.compiled import COMPILED
 from raftkafka.listeners.clients.plain.parking import Parking
+from raftkafka.listeners.clients.plain.round import Step
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.context import RequestContext
 from raftkafka.model.rights import AclOperation
@@ -39,6 +40,9 @@ UNSTABLE_MAX: Final = 2_048
 ABORTED_MAX: Final = 256
 PYTHON_FRAME_MAX_BYTES: Final = 160 << 10
 """About 5,000 rows. The compiled code takes frames of any size."""
+PYTHON_LONG_BYTES: Final = 8 << 10
+PYTHON_BYTE_S: Final = 1e-7
+"""About the time that Python needs for each byte of a frame."""
 
 Answer = tuple[bytes, Served] | int | list[bytes] | bool | None
 """One of these:
@@ -90,9 +94,11 @@ class Sessionless:
         readable = partial(_learn, broker, context, known)
         self._hooks = Hooks(*FILE_HOOKS, _STABLE_OFFSET_OF, known, readable, _aborted, parking, {}, ignores_racks)
 
-    def answer(self, view: memoryview, room_bytes: int) -> Answer:
+    def answer(self, view: memoryview, room_bytes: int, step: Step) -> Answer:
         """Raises StorageError if a read fails."""
         context = self._context
+        if self._answer is answer_fetch_in_python and PYTHON_LONG_BYTES < len(view) <= PYTHON_FRAME_MAX_BYTES:
+            step.rest_s += len(view) * PYTHON_BYTE_S
         if self._store.image is not self._image or context.principal != self._principal:
             self.forget()
             self._image, self._principal = self._store.image, context.principal
