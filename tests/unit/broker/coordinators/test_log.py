@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 from crc32c import crc32c
 
-from raftkafka.broker.coordinators.log import CoordinatorLog, feed_batches
+from raftkafka.broker.coordinators.log import SMALL_BYTES, SMALL_OVERHEAD_MAX, CoordinatorLog, feed_batches
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.build import RECORD_OVERHEAD_MAX, encode_records
 from raftkafka.record.header import CONTROL, HEADER_BYTES, TRANSACTIONAL
@@ -126,9 +126,15 @@ async def test_an_abandoned_log_takes_nothing_more_and_asks_for_a_new_shard(part
     assert (log.is_abandoned, log.is_led, replaced.is_set(), partition.batches) == (True, False, True, [])
 
 
+def test_the_overhead_of_a_small_record_is_bounded_also_at_the_end_of_a_long_batch():
+    filler, last = [(None, b"", 0, ())] * 10_000, (bytes(SMALL_BYTES // 2), bytes(SMALL_BYTES // 2), 0, ())
+    assert len(encode_records([*filler, last])) - len(encode_records(filler)) == SMALL_BYTES + SMALL_OVERHEAD_MAX
+
+
 async def test_records_fit_up_to_the_largest_batch_with_their_overhead(partition, log):
-    rows = [ROW, (b"gone", None)]
-    partition.config.message_max_bytes = HEADER_BYTES + len(b"keyvaluegone") + 2 * RECORD_OVERHEAD_MAX
+    rows = [ROW, (b"gone", None), (b"k", bytes(SMALL_BYTES))]
+    overhead = 2 * SMALL_OVERHEAD_MAX + RECORD_OVERHEAD_MAX
+    partition.config.message_max_bytes = HEADER_BYTES + len(b"keyvaluegonek") + SMALL_BYTES + overhead
     assert await outcome(log, *rows) is E.NONE
     partition.config.message_max_bytes -= 1
     assert await outcome(log, *rows) is E.INVALID_COMMIT_OFFSET_SIZE
