@@ -6,9 +6,9 @@ from random import Random
 
 import cramjam
 import pytest
-from raftkafka.broker.requests.plain_requests import UNFOLDED_MAX_BYTES
 
 from raftkafka.broker.produce.checks import HEAVY_BYTES
+from raftkafka.broker.requests.plain_requests import UNFOLDED_MAX_BYTES
 from raftkafka.model.errors import ApiError, CorruptionError
 from raftkafka.model.slices import PAUSE
 from raftkafka.record.codecs import GZIP_STRETCH_BYTES, SNAPPY_STRETCH_CHUNKS

@@ -76,7 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size)
     if (size < 1)
         return -1;
     uint8_t *frame = exact_copy(input + 1, --size);
-    Cursor cursor = {frame, frame + size, ELEMENTS_MAX, 0};
+    Cursor cursor = {.at = frame, .end = frame + size, .elements_left = ELEMENTS_MAX};
 
     if (input[0] & FITS_LENGTH && size >= 4)
         put_32(frame, (uint32_t)size - 4);
