@@ -47,7 +47,7 @@ class Bug(NamedTuple):
 
 
 _TWIN: Final = Way.PYTHON
-_TAKE: Final = FetchTaker.take
+_TAKE: Final = FetchTaker._take
 _UNDECIDED: Final = "state.producers.undecided or"
 
 BUGS: Final = {

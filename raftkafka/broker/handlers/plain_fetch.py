@@ -31,6 +31,7 @@ WAITS: Final[list[PlainEntry]] = []
 """This very list says that the fetch waits."""
 
 _READ: Final = AclOperation.READ
+_NO_REQUEST: Final = Fetch(partitions=())
 
 
 class SessionFetch:
@@ -54,6 +55,7 @@ class SessionFetch:
         self._wake = wake
         self._read_tail = tail_reader()
         self._session: FetchSession | None = None
+        self._request = _NO_REQUEST
         self._is_interrupted = self._gathers = False
         self._last_epoch = 0
         self._is_kept = False
@@ -211,6 +213,10 @@ class SessionFetch:
         """The last request no longer waits."""
         if self._session is not None and self._session.delayed is self:
             self._session.delayed = None
+
+    def forget(self) -> None:
+        """The request is answered or left to the dispatch. An idle connection must not keep a deleted topic."""
+        self._request, self.served = _NO_REQUEST, ()
 
     def detach(self) -> None:
         self.leave()

@@ -49,10 +49,18 @@ class FetchTaker(ABC):
         """The first frame, if it belongs to a session."""
 
     def take(self, view: memoryview, frames_max: int, step: Step) -> Taken:
+        taken = self._take(view, step)
+        if self._request is not None and self._frames.parking.since is None:
+            self._forget()
+        return taken
+
+    def _forget(self) -> None:
+        self._request = None
+        self._in_session.forget()
+
+    def _take(self, view: memoryview, step: Step) -> Taken:
         frames, size = self._frames, len(view)
         parking, context, quotas = frames.parking, frames.context, frames.broker.quotas
-        if parking.since is None:
-            self._request = None
         # Bytes behind a frame end its parking, because they must not wait for it.
         if size != 4 + int.from_bytes(view[:4]) or size > 4 + frames.exchange.session.request_max_bytes:
             return UNTAKEN
@@ -77,7 +85,7 @@ class FetchTaker(ABC):
         context.pace = None
         if isinstance(outcome, int):
             if frames.owner.is_open():
-                parking.park(step.began, outcome)
+                parking.park(step.began, outcome, self._forget)
             return UNTAKEN
         response, served = outcome
         for partition, record_bytes in served:
@@ -114,6 +122,7 @@ class FetchTaker(ABC):
             if len(view) > SESSION_FRAME_MAX_BYTES or fetch.is_heavy() or (found := self._read(view)) is None:
                 return None
             if not fetch.begin(*found, step.began):
+                self._forget()
                 return None
             self._request = found[0]
         entries = fetch.attempt(room_bytes, self._frames.parking.is_over)

@@ -21,10 +21,15 @@ class KafkaFetchTaker(FetchTaker):
     def __init__(self, frames: PlainFrames) -> None:
         super().__init__(frames)
         self._sessionless = Sessionless(frames.broker, frames.context, frames.parking)
+        self._frame: plain_fetch.PlainFetch | None = None
 
     def detach(self) -> None:
         self._sessionless.forget()
         super().detach()
+
+    def _forget(self) -> None:
+        self._frame = None
+        FetchTaker._forget(self)
 
     def _attempt(self, view: memoryview, room_bytes: int, step: Step) -> Outcome:
         outcome: Any = self._request is None and self._sessionless.answer(view, room_bytes, step)
@@ -44,4 +49,5 @@ class KafkaFetchTaker(FetchTaker):
         return request, _KAFKA_IDS if frame.form.has_topic_ids else _KAFKA_NAMES
 
     def _write(self, entries: list[PlainEntry]) -> bytes:
+        assert self._frame is not None
         return plain_fetch.write_news(self._frame, entries, self._frames.broker.store)

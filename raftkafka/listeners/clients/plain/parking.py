@@ -22,10 +22,13 @@ class Parking:
     consumed.
     """
 
-    __slots__ = ("_deadline", "_loop", "_offer_again", "_timer", "_timer_at", "is_over", "is_waiting", "since")
+    __slots__ = (
+        "_deadline", "_loop", "_offer_again", "_on_end", "_timer", "_timer_at", "is_over", "is_waiting", "since",
+    )  # fmt: skip
 
     def __init__(self, offer_again: Callable[[], None]) -> None:
         self._offer_again = offer_again
+        self._on_end: Callable[[], None] | None = None
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
         self._deadline = self._timer_at = 0.0
@@ -36,11 +39,11 @@ class Parking:
         self.is_over = False
         """True once the frame has waited as long as it may."""
 
-    def park(self, now: float, wait_ms: int) -> None:
-        """A frame that is parked again keeps its deadline."""
+    def park(self, now: float, wait_ms: int, on_end: Callable[[], None]) -> None:
+        """A frame that is parked again keeps its deadline. `on_end` is called once either way has consumed it."""
         self.is_waiting = True
         if self.since is None:
-            self.since = now
+            self.since, self._on_end = now, on_end
             self._deadline = now + min(wait_ms / 1000, WAIT_MAX_S)
             if self._timer is None or self._deadline < self._timer_at:
                 self._set_timer()
@@ -49,6 +52,9 @@ class Parking:
         """The frame is consumed. The timer runs on: most waits end early, and one timer then serves many of them."""
         self.since = None
         self.is_waiting = self.is_over = False
+        if (on_end := self._on_end) is not None:
+            self._on_end = None
+            on_end()
 
     def news(self, *, urgent: bool = True) -> None:
         if urgent and self.is_waiting:
