@@ -8,13 +8,13 @@ of their requests.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from raftkafka.broker.requests.plain_requests import PlainRequests
+from raftkafka.listeners.clients.authentication import ConnectionAuthentication
 from raftkafka.listeners.clients.context import ConnectionContext
 from raftkafka.listeners.clients.outlet import Outlet
-from raftkafka.listeners.clients.plain import takers
 from raftkafka.listeners.clients.plain.parking import Parking
 from raftkafka.listeners.clients.plain.round import Round, Step, Writes
 from raftkafka.listeners.clients.plain.takers import READY, UNTAKEN, Taken, Taker
@@ -25,9 +25,13 @@ from raftkafka.metadata.quotas import REQUEST_PERCENTAGE
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import unpaused
+from raftkafka.wire.session import ServerSession
 
 if TYPE_CHECKING:
-    from raftkafka.listeners.clients.exchange import Exchange
+    from raftkafka.wire.kafka.session import KafkaSession
+
+Makers = Mapping[int, Callable[["PlainFrames"], Taker | None]]
+"""By the key of their API."""
 
 POLLED_MAX_S: Final = 0.01
 """The loop does not poll after a request that took longer, such as a fetch that waited: it would save under 1% of that."""
@@ -57,6 +61,17 @@ class Owner(Protocol):
     def close(self) -> None: ...
 
 
+class GeneralWay(Protocol):
+    """The connection's `Exchange`, as its plain frames see it."""
+
+    session: ServerSession | KafkaSession
+    authentication: ConnectionAuthentication
+    waits: set[str]
+    active_at: float
+
+    def is_full(self) -> bool: ...
+
+
 class PlainFrames:
     """The plain frames of one connection. Takers use its public attributes and methods. Implements `round.Member`."""
 
@@ -68,13 +83,14 @@ class PlainFrames:
     def __init__(
         self,
         owner: Owner,
-        exchange: Exchange,
+        exchange: GeneralWay,
         shared: ConnectionContext,
         context: RequestContext,
         *,
         buffer: ReceiveBuffer,
         responses: ResponseQueue,
         outlet: Outlet,
+        makers: Makers,
     ) -> None:
         self.owner = owner
         self.exchange = exchange
@@ -94,11 +110,11 @@ class PlainFrames:
         self._login = exchange.authentication.state
         self._in_flight_max = shared.settings.in_flight_max
         self._takers: dict[int, Taker] = {}
-        self._makers = takers.NATIVE if shared.plain_requests is not None else {}
+        self._makers = makers if shared.plain_requests is not None else {}
         self._key_at = _NATIVE_KEY_AT
 
-    def speak_kafka(self) -> None:
-        self._makers = self._makers and takers.KAFKA
+    def speak_kafka(self, makers: Makers) -> None:
+        self._makers = self._makers and makers
         self._key_at = _KAFKA_KEY_AT
 
     def detach(self) -> None:

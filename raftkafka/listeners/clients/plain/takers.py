@@ -1,4 +1,4 @@
-"""What a taker is, and which APIs have one. Layer 4.
+"""What a taker is. Layer 4.
 
 A *taker* serves the plain frames of one API on one connection. It answers a frame, parks it or declines it. Invariants:
 
@@ -10,18 +10,12 @@ A *taker* serves the plain frames of one API on one connection. It answers a fra
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import Final, Protocol
 
 from raftkafka.listeners.clients.plain.round import Step
 from raftkafka.model.api import Request
-from raftkafka.model.api.committed_offsets import OffsetCommit
-from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import Produce
 from raftkafka.wire.session import Incoming
-
-if TYPE_CHECKING:
-    from raftkafka.listeners.clients.plain.frames import PlainFrames
 
 Taken = tuple[int, bytes]
 """The bytes that were consumed, and the responses that are ready and follow those in the queue."""
@@ -43,41 +37,3 @@ class Taker(Protocol):
     def detach(self) -> None:
         """The responses are dropped, and `take` is not called again. What still waits must not keep the connection."""
         ...
-
-
-# A taker's module is loaded with its first frame.
-
-
-def _produce(frames: PlainFrames) -> Taker | None:
-    from raftkafka.listeners.clients.plain import produce
-
-    return produce.ProduceTaker(frames) if produce.is_available() else None
-
-
-def _kafka_fetch(frames: PlainFrames) -> Taker:
-    from raftkafka.listeners.clients.plain.kafka_fetch import KafkaFetchTaker
-
-    return KafkaFetchTaker(frames)
-
-
-def _native_fetch(frames: PlainFrames) -> Taker:
-    from raftkafka.listeners.clients.plain.native_fetch import NativeFetchTaker
-
-    return NativeFetchTaker(frames)
-
-
-def _kafka_commit(frames: PlainFrames) -> Taker:
-    from raftkafka.listeners.clients.plain.commit import KafkaCommitTaker
-
-    return KafkaCommitTaker(frames)
-
-
-def _native_commit(frames: PlainFrames) -> Taker:
-    from raftkafka.listeners.clients.plain.commit import NativeCommitTaker
-
-    return NativeCommitTaker(frames)
-
-
-Makers = Mapping[int, Callable[["PlainFrames"], Taker | None]]
-KAFKA: Final[Makers] = {Produce.api_key: _produce, Fetch.api_key: _kafka_fetch, OffsetCommit.api_key: _kafka_commit}
-NATIVE: Final[Makers] = {Fetch.api_key: _native_fetch, OffsetCommit.api_key: _native_commit}
