@@ -291,10 +291,8 @@ async def test_bytes_under_way_are_bounded(port, service, until, monkeypatch):
     service.held = True
     client = await port.connect()
     client.send(*(create(f"/{number}", bytes(4_000)) for number in range(10)))
-    await until(lambda: len(service.waiting) == 3)
-    await asyncio.sleep(0)
+    await until(lambda: not service.links[0].status().reading)
     assert len(service.waiting) == 3
-    assert service.links[0].status().reading is False
     for number in range(10):
         await until(lambda number=number: len(service.waiting) > number)
         service.waiting[number](Reply(answer=CreateResult(path=f"/{number}")))
