@@ -80,9 +80,11 @@ def commit_for_deleted_topic(found: Difference) -> Predictions:
             held -= deleted
             gone |= {place.partition("/")[2] for place in deleted}
         elif "group epochs" in answer and earlier.group == step.group:
-            if (latest := dict(answer["group epochs"]).get(symbol)) != epoch:
+            epochs = dict(answer["group epochs"])
+            name = max([each for each in epochs if each.rstrip("'") == symbol], default=None)  # its newest id
+            if (latest := epochs.get(name)) != epoch:
                 epoch, held, gone = latest, set(), set()
-            held.update(dict(answer["group assignments"]).get(symbol, ()))
+            held.update(dict(answer["group assignments"]).get(name, ()))
     codes = {place: found.kafkas_answer.get(f"{place} error") for place in step.places if place not in held}
     outdated = [place for place, code in codes.items() if place.partition("/")[2] in gone and not is_refusal(code)]
     refused = {f"{place} error": "UNKNOWN_TOPIC_OR_PARTITION" for place in outdated}
