@@ -13,7 +13,8 @@ from operator import attrgetter
 from typing import Any, Final
 
 from raftkafka.broker.authorization.authorizer import Authorizer
-from raftkafka.broker.responses.partial_refusals import Proceed, refuse_rows
+from raftkafka.broker.authorization.hidden_names import without_hidden_names
+from raftkafka.broker.responses.partial_refusals import Proceed, after, refuse_rows
 from raftkafka.broker.responses.pending import Outcome
 from raftkafka.metadata.image import Image
 from raftkafka.model.context import RequestContext
@@ -34,6 +35,7 @@ ERRORS: Final[dict[int, ErrorCode]] = {
 }
 _NONE: Final = ErrorCode.NONE
 _TOPIC: Final = AclResourceType.TOPIC
+_DESCRIBE: Final = AclOperation.DESCRIBE
 _TOPIC_ID_OF: Final = attrgetter("topic_id")
 
 
@@ -72,11 +74,18 @@ class Access:
             return self.why_not(operation, _TOPIC, target)
         return code
 
+    def is_hidden(self, topic_id: TopicId) -> bool:
+        """Whether the topic exists, and the client must not learn its name."""
+        topic = self.image.topics.get(topic_id)
+        return topic is not None and not self.may(_DESCRIBE, _TOPIC, topic.name)
+
     def may_all(self, operation: int, rows: Iterable[Any]) -> bool:
-        """As `may`, for the topic of each row. It asks once for each topic. May pause."""
+        """Whether the operation and DESCRIBE are allowed on the topic of each row. It asks once for each. May pause."""
         for topic_id in sliced_rows([*dict.fromkeys(map(_TOPIC_ID_OF, rows))]):
             name = self.topic_name(topic_id)
             if name is None or not self.authorizer.allows(self.context, operation, _TOPIC, name):
+                return False
+            if not self.authorizer.allows(self.context, _DESCRIBE, _TOPIC, name):
                 return False
             if (target := self._reached(operation, topic_id)) and not self.may(operation, _TOPIC, target):
                 return False
@@ -156,6 +165,8 @@ def topic_rows(operation: AclOperation, *, if_unknown: ErrorCode = ErrorCode.UNK
     by_row = on_each(why_not)
 
     def check(access: Access, request: Any, proceed: Proceed) -> Outcome:
-        return proceed(request) if access.may_all(operation, request.partitions) else by_row(access, request, proceed)
+        if access.may_all(operation, request.partitions):
+            return proceed(request)
+        return after(by_row(access, request, proceed), partial(without_hidden_names, access.is_hidden))
 
     return check

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Final, TypeVar
 
 from raftkafka.broker.authorization.consumer_groups import HIDDEN_TOPIC, why_not_describe
+from raftkafka.broker.authorization.hidden_names import without_hidden_names
 from raftkafka.broker.authorization.rules import SENTENCES, Access, on_each
 from raftkafka.broker.authorization.topics import check_fetch
 from raftkafka.broker.responses.partial_refusals import Proceed, after, refuse_rows
@@ -69,8 +71,9 @@ def check_heartbeat(access: Access, request: api.ShareGroupHeartbeat, proceed: P
 
 def check_session(access: Access, request: ShareFetch | ShareAcknowledge, proceed: Proceed) -> Outcome:
     """The handler checks the topics, as for a Fetch. It refuses a request without a group, whatever the rights."""
-    code = _why_not_group(access, _READ, request.group_id) if request.group_id else _NONE
-    return check_fetch(access, request, proceed) if code is _NONE else _refused(request, code)
+    if request.group_id and (code := _why_not_group(access, _READ, request.group_id)):
+        return _refused(request, code)
+    return after(check_fetch(access, request, proceed), partial(without_hidden_names, access.is_hidden))
 
 
 # Descriptions

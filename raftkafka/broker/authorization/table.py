@@ -180,7 +180,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     Fetch: topics.check_fetch,
     ListOffsets: topic_rows(_O.DESCRIBE),
     OffsetForLeaderEpoch: _check_epochs,
-    DeleteRecords: topics.check_delete_records,
+    DeleteRecords: topic_rows(_O.DELETE),
     InitProducerId: topics.check_init_producer_id,
     DescribeSchedules: topic_rows(_O.DESCRIBE),
     CancelScheduled: topics.check_cancel,

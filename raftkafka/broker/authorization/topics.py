@@ -7,13 +7,13 @@ from functools import partial
 from typing import Final
 
 from raftkafka.broker.authorization.authorizer import Authorizer
+from raftkafka.broker.authorization.hidden_names import without_texts
 from raftkafka.broker.authorization.rules import ERRORS, Access, topic_rows
 from raftkafka.broker.authorization.topic_changes import why_not_create
 from raftkafka.broker.responses.partial_refusals import Proceed, after
 from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata, MetadataResponse
-from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsPartitionResponse, DeleteRecordsResponse
 from raftkafka.model.api.history import DescribePartitionHistory
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.api.producers import InitProducerId
@@ -73,8 +73,9 @@ def _refused_transaction(access: Access, request: Produce) -> Outcome:
 
 def check_cancel(access: Access, request: CancelScheduled, proceed: Proceed) -> Outcome:
     """A cancellation deletes a record, which may be another writer's."""
-    code = access.why_not_topic(AclOperation.DELETE, request.topic_id)
-    return proceed(request) if code is _NONE else request.refusal(code)
+    if code := access.why_not_topic(AclOperation.DELETE, request.topic_id):
+        return request.refusal(code)
+    return after(proceed(request), without_texts) if access.is_hidden(request.topic_id) else proceed(request)
 
 
 def check_fetch(access: Access, request: Request, proceed: Proceed) -> Outcome:
@@ -150,19 +151,3 @@ def check_tiers(access: Access, request: DescribeTiers, proceed: Proceed) -> Out
         return DescribeTiersResponse(problems=tuple(told))
 
     return after(proceed(request), only_reads)
-
-
-_delete_rows: Final = topic_rows(AclOperation.DELETE)
-
-
-def check_delete_records(access: Access, request: DeleteRecords, proceed: Proceed) -> Outcome:
-    """An error's message may name the topic, which a user who has only its id and is denied DESCRIBE must not learn."""
-
-    def told(row: DeleteRecordsPartitionResponse) -> DeleteRecordsPartitionResponse:
-        name = row.error_message and access.topic_name(row.topic_id)
-        return replace(row, error_message=None) if name and not access.may(AclOperation.DESCRIBE, _TOPIC, name) else row
-
-    def without_names(response: DeleteRecordsResponse) -> Response:
-        return replace(response, partitions=tuple(map(told, sliced_rows(response.partitions))))
-
-    return after(_delete_rows(access, request, proceed), without_names)

@@ -123,7 +123,7 @@ class Schedules:
         partition = self._replicas.require(*key)
         partition.check_leader(NO_EPOCH)
         if not partition.log.config.is_schedule:
-            raise ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, "the topic is no schedule")
+            raise ApiError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"the topic {partition.topic} is no schedule")
         if partition not in self._by_partition:
             raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         return self._by_partition[partition]

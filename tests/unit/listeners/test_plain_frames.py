@@ -16,6 +16,7 @@ from raftkafka.broker.transactions.verifying import AT_ONCE_MAX
 from raftkafka.broker.turns import OF_LOOPS, Turns
 from raftkafka.listeners.clients.plain import produce as plain_produce
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.rights import AclOperation
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import set_attributes
 from raftkafka.record.markers import Marker
@@ -221,6 +222,20 @@ async def test_a_failed_write_refuses_only_its_row_and_later_ones_of_its_log(ver
             code = ErrorCode.KAFKA_STORAGE_ERROR if version > 3 else ErrorCode.NOT_LEADER_OR_FOLLOWER
             assert client.rows(version) == ([[(0, 2), (code, -1), (0, 2)], [(code, -1)]] if acks else [])
     assert states[0] == states[1]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("may_describe", [True, False])
+async def test_a_failed_write_names_its_file_only_to_a_client_that_may_describe_the_topic(may_describe):
+    async with running(1) as node:
+        node.produce([row(0, encode_values([bytes(5_000)], timestamp_ms=NOW_MS))])
+        client = await Client.connect(
+            node, has_granted=lambda context, operation, kind, name: may_describe or operation == AclOperation.WRITE
+        )
+        with files_up_to(node.partitions[0].log.size_bytes):
+            await client.send(frame(plain(0), version=13))
+        assert (b"cannot write to" in client.written, client.dispatched) == (may_describe, 0)
+        assert client.rows(13) == [[(ErrorCode.KAFKA_STORAGE_ERROR, -1)]]
 
 
 async def test_no_reference_is_kept_or_lost(request):

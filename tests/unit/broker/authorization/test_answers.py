@@ -7,7 +7,6 @@ import pytest
 from raftkafka.model.api import committed_offsets as offsets
 from raftkafka.model.api import groups, transactions
 from raftkafka.model.api.cluster import Metadata, MetadataResponse, TopicMetadata
-from raftkafka.model.api.delete_records import DeleteRecordsPartitionResponse, DeleteRecordsResponse
 from raftkafka.model.api.group_members import SyncGroup
 from raftkafka.model.api.log_dirs import DescribeLogDirs
 from raftkafka.model.api.problems import DescribeProblems
@@ -200,14 +199,6 @@ def test_producers_of_an_unknown_id_get_the_code_of_an_unknown_name():
     request = DescribeProducers(partitions=(ProducersPartition(topic_id=id_of("unknown"), partition=0),))
     found = checked(request, grants.EVERYTHING)
     assert (found.errors, found.passed) == ({E.UNKNOWN_TOPIC_OR_PARTITION}, [])
-
-
-@pytest.mark.parametrize("is_hidden", [False, True])
-def test_an_error_of_a_deletion_names_no_hidden_topic(is_hidden):
-    row = DeleteRecordsPartitionResponse(topic_id=id_of(FIRST), partition=0, error_message=f"{FIRST} is compacted")
-    rights = [Right("DELETE", "TOPIC", FIRST), Right("DESCRIBE", "TOPIC", FIRST, is_denied=is_hidden)]
-    found = checked(CASES["DeleteRecords"][0].make(FIRST), rights, answer=DeleteRecordsResponse(partitions=(row,)))
-    assert found.response.partitions == (replace(row, error_message=None) if is_hidden else row,)
 
 
 def test_a_consumer_learns_only_of_the_failed_reads_of_its_topics():
