@@ -8,6 +8,7 @@ from __future__ import annotations
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_EPOCH, LeaderEpoch, Offset
 from raftkafka.replica.append_state import AppendState
+from raftkafka.replica.disk_errors import disk_refusal
 
 
 def check_writer(state: AppendState, epoch: LeaderEpoch, needs_isr: bool, is_client: bool) -> None:
@@ -33,7 +34,7 @@ def check_leader(state: AppendState, epoch: LeaderEpoch) -> None:
         ApiError: KAFKA_STORAGE_ERROR, NOT_LEADER_OR_FOLLOWER, or as `check_epoch`.
     """
     if state.offline is not None:
-        raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(state.offline))
+        raise disk_refusal(state.offline)
     if state.leader is None:
         raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     if epoch != NO_EPOCH:

@@ -97,7 +97,7 @@ def check_created(access: Access, request: api.CreateTopics, proceed: Proceed) -
 
 
 def check_delete(access: Access, request: api.DeleteTopics, proceed: Proceed) -> Outcome:
-    """A client that may not describe a topic learns neither its name nor whether it exists."""
+    """A client that may neither describe nor delete a topic learns neither its name nor whether it exists."""
     if access.may(AclOperation.DELETE, AclResourceType.CLUSTER, CLUSTER_NAME):
         return proceed(request)
     named = Counter(request.topics)

@@ -17,6 +17,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, LeaderEpoch, NodeId, Offset, ProducerId, TopicIdPartition
 from raftkafka.replica import append_rules
 from raftkafka.replica.append_state import AppendState
+from raftkafka.replica.disk_errors import disk_refusal
 from raftkafka.storage.read.planned_read import ReadResult
 
 SelectsReplica = Callable[[Partition, FetchPartition, str], NodeId]
@@ -217,7 +218,7 @@ def _check_follower(partition: Partition, current_leader_epoch: LeaderEpoch) -> 
         ApiError: KAFKA_STORAGE_ERROR, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH.
     """
     if partition.offline is not None:
-        raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(partition.offline))
+        raise disk_refusal(partition.offline)
     if partition.state is None or (partition.mirror is not None and partition.mirror.is_restoring):
         # This node is not currently a replica, so its log is not kept up to date, or the topic is closed.
         raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)

@@ -8,6 +8,7 @@ be elected (I13).
 from __future__ import annotations
 
 import asyncio
+import logging
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
@@ -27,6 +28,8 @@ from raftkafka.model.errors import ApiError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, Offset, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import INTERNAL_TOPICS
+
+_log: Final = logging.getLogger("raftkafka.broker")
 
 POLL_S: Final = 0.1
 """Polling interval. No event signals that a replica went down and need not be waited for."""
@@ -92,8 +95,9 @@ class DeleteRecordsHandler:
         try:
             await self._save(dict.fromkeys([partition for partition, _ in raised.values()]))
         except StorageError as error:
-            # The log start moved but may not be durable; a retry settles it.
-            failure = ApiError(ErrorCode.KAFKA_STORAGE_ERROR, f"not durable: {error}")
+            # The log start moved but may not be durable; a retry settles it. The error may name another topic's file.
+            _log.warning("the new log start offsets are not durable: %s", error)
+            failure = ApiError(ErrorCode.KAFKA_STORAGE_ERROR, "not durable; the log of the broker has the cause")
         waiting = await in_slices(answer_from, 0, failure)
         while waiting is not None:
             await raised[waiting][0].follower_starts.moved(timeout_s=max(0.0, min(POLL_S, deadline - loop.time())))

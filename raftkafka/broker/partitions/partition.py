@@ -39,6 +39,7 @@ from raftkafka.ports.disk import File
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker
 from raftkafka.replica import append_rules
+from raftkafka.replica.disk_errors import disk_refusal
 from raftkafka.replica.leader import LeaderState
 from raftkafka.replica.uncommitted import Backlog
 from raftkafka.settings.values import INT64_MAX, FlushPolicy
@@ -384,9 +385,9 @@ class Partition:
         """Take note that an append has failed, and return the error for its producer."""
         if isinstance(error, DiskFullError):
             self.disk_is_full(error)
-        else:
-            self.device_failed(error)
-        return ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error))
+            return ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error))
+        self.device_failed(error)
+        return disk_refusal(error)
 
     def _count(self, appended: Appended) -> Appended:
         if appended.bytes:
