@@ -92,7 +92,9 @@ def grant_what_is_not_released() -> Bug:
 
 def respond_before_the_change_is_committed() -> Bug:
     """The next coordinator may not know what members were told."""
-    return _replaced(Journal, "once_committed", lambda _: lambda self, position, respond: respond(ErrorCode.NONE))
+    return _replaced(
+        Journal, "once_committed", lambda _: lambda self, position, respond, **wait: respond(ErrorCode.NONE)
+    )
 
 
 def take_commits_of_any_older_epoch() -> Bug:
