@@ -6,6 +6,7 @@ Layer 3. Invariant: a new log inherits nothing from an older log of the same nam
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from dataclasses import replace
 
 from raftkafka.broker.configs.live_settings import LiveSettings
@@ -19,6 +20,7 @@ from raftkafka.metadata.image import PartitionState, Topic
 from raftkafka.model.disk_room import roomiest
 from raftkafka.model.errors import (
     CorruptionError,
+    DiskFullError,
     StorageError,
     SyncFailedError,
 )
@@ -133,6 +135,10 @@ class LogOpener:
         try:
             if log.corruption is None:
                 opened.keep_state_of(log)
+                if saved.durable_end is None:
+                    # Before the first append, because a start without a durable end may take a torn tail for damage.
+                    with suppress(DiskFullError):
+                        await opened.sync_state()
             else:
                 opened.note_final(name)
         except BaseException:

@@ -60,6 +60,30 @@ async def test_the_state_durably_learns_the_end_of_a_log_before_the_journal_goes
     assert (node.journal_files(), read_state(node.disk, "/data").logs["a", 0].durable_end) == ([], 2)
 
 
+async def with_unlisted_log():
+    """A node that starts after a crash between the creation of a folder and its line in the state."""
+    node = Node()
+    node.start()
+    await node.open("a")
+    await node.directory.forget(("a", 0))
+    node.lose_power()
+    node.start()
+    return node
+
+
+async def test_the_state_durably_learns_the_end_of_an_unlisted_log_before_its_first_append():
+    node = await with_unlisted_log()
+    await node.open("a")
+    node.lose_power()
+    assert read_state(node.disk, "/data").logs["a", 0].durable_end == 0
+
+
+async def test_an_unlisted_log_opens_on_a_full_disk():
+    node = await with_unlisted_log()
+    node.disk.fail("append", "log-state", FULL)
+    assert ((await node.open("a")).offline, node.failures) == (None, [])
+
+
 @pytest.mark.parametrize("step", ["checkpoint", "close"])
 async def test_a_checkpoint_or_a_stop_replays_the_logs_that_were_not_opened(step):
     node = await crashed("a")
