@@ -9,10 +9,10 @@ from typing import Final
 
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, FileError, StorageError
 
-_DISK_FAILED: Final = "the disk of this replica has failed; the log of its broker has the cause"
+_OFFLINE: Final = "this replica is offline; the log of its broker has the cause"
 
 
 def disk_refusal(error: StorageError | CorruptionError) -> ApiError:
     """The failure of a device takes all replicas of its directory offline, each with the error of the first."""
     is_own = isinstance(error, CorruptionError | FileError)
-    return ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error) if is_own else _DISK_FAILED)
+    return ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error) if is_own else _OFFLINE)

@@ -23,7 +23,7 @@ async def test_the_failure_of_a_directory_has_no_path(kind, is_replica_offline):
         partition.log.take_offline(error)
         if is_replica_offline:
             partition.take_offline(error)
-        assert refusal_of(node) == "the disk of this replica has failed; the log of its broker has the cause"
+        assert refusal_of(node) == "this replica is offline; the log of its broker has the cause"
 
 
 @pytest.mark.parametrize("kind", [CorruptionError, FileError])
