@@ -135,8 +135,9 @@ class LogOpener:
         try:
             if log.corruption is None:
                 opened.keep_state_of(log)
-                if saved.durable_end is None:
-                    # Before the first append, because a start without a durable end may take a torn tail for damage.
+                if saved.durable_end is None and log.log_end_offset == 0:
+                    # A crash has interrupted its creation. A start without a durable end may take a torn tail for
+                    # damage. A log with records gets its end from the sync that `_open_in` requests.
                     with suppress(DiskFullError):
                         await opened.sync_state()
             else:
@@ -165,6 +166,8 @@ class LogOpener:
 
     async def _open_in(self, opened: OpenLogDir, key: TopicIdPartition, topic: Topic) -> Partition:
         log = await self._open_log(opened, key, topic)
+        if opened.failed is not None:
+            log.take_offline(opened.failed)  # the failure has reached only the logs that were open
         partition = self._new_partition(opened, log)
         log.appender.unsynced = opened.writer.waiting
         opened.partitions[key] = partition

@@ -1,6 +1,6 @@
 """A log opens only after its replay, and the journal stays until all of it is applied or given up."""
 
-from contextlib import suppress
+from contextlib import closing, suppress
 from itertools import count
 from random import Random
 
@@ -12,6 +12,7 @@ from raftkafka.metadata.image import Topic
 from raftkafka.model.errors import DiskFullError, FileError, StorageError, SyncFailedError
 from raftkafka.model.features import LOG_STATE
 from raftkafka.model.ids import TopicIdPartition
+from raftkafka.record.build import encode_values
 from raftkafka.storage.directory import folders
 from raftkafka.storage.directory.state_format import read_state
 from raftkafka.storage.journal.layout import PAGE_BYTES
@@ -76,6 +77,36 @@ async def test_the_state_durably_learns_the_end_of_an_unlisted_log_before_its_fi
     await node.open("a")
     node.lose_power()
     assert read_state(node.disk, "/data").logs["a", 0].durable_end == 0
+
+
+async def test_a_stop_during_the_opening_of_a_copied_log_does_not_pass_it_off_as_synced():
+    node = Node()
+    node.start()
+    await node.logs.close(broker_epoch=1)
+    node.disk.make_dir("/data/a-0")
+    node.disk.write_atomic("/data/a-0/partition.metadata", folders.encode_partition_metadata(key_of("a").topic_id))
+    node.disk.sync_dir("/data")
+    with closing(node.disk.open(segment_of("a"), create=True)) as file:
+        file.append((encode_values([b"copied"], timestamp_ms=1_000),))
+    node.disk.sync_dir("/data/a-0")
+    node.start()
+    node.disk.holding = ("log-state",)
+    (await started(node.open("a"))).cancel()
+    await node.disk.end_syncs()
+    await node.logs.close(broker_epoch=1)
+    node.start()
+    await node.open("a")
+    await settle()
+    assert await node.ends_after_power_loss("a") == [1]
+
+
+async def test_a_log_whose_directory_fails_while_it_opens_is_offline():
+    node = await with_unlisted_log()
+    node.disk.holding = ("log-state",)
+    opening = await started(node.open("a"))
+    node.directory.fail(failure := StorageError("input/output error"))
+    await node.disk.end_syncs()
+    assert (await opening).offline is failure
 
 
 async def test_an_unlisted_log_opens_on_a_full_disk():
