@@ -12,6 +12,7 @@ from itertools import zip_longest
 from typing import Any, TypeVar
 from unittest.mock import patch
 
+from raftkafka.broker.responses import timeouts
 from raftkafka.compiled import COMPILED
 from tests.simulation import network
 from tests.simulation.world import World
@@ -37,12 +38,17 @@ def in_python() -> Iterator[None]:
 def both_ways(simulate: Callable[[], _Outcome]) -> _Outcome:
     """Call `simulate` twice. Return the outcome of the compiled run, with a violation for each difference.
 
-    Two things would interleave differently, and happen in neither run. Work does not pause, because the Python code has
+    Three things would interleave differently, and happen in neither run. Work does not pause, because the Python code has
     more places to pause. A paused node does not find all its connections readable at once, because the compiled code
     serves those of producers in a callback of their own. For the same reason, a heartbeat that reports a failed write may
-    leave before that write's response, so each connection has its own delays.
+    leave before that write's response, so each connection has its own delays. Timeouts are not gathered into steps, because
+    the writes that compiled code takes have a timer of their own.
     """
-    with patch.multiple(loop, LOOK_S=0.0, RESUMES_AT_ONCE=False), patch.object(network, "SHARES_RANDOM", False):
+    with (
+        patch.multiple(loop, LOOK_S=0.0, RESUMES_AT_ONCE=False),
+        patch.object(network, "SHARES_RANDOM", False),
+        patch.object(timeouts, "TIMEOUT_STEP_S", 0.0),
+    ):
         with _recording() as compiled:
             outcome = simulate()
         with _recording() as python, in_python():
