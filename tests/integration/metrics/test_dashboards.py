@@ -19,6 +19,7 @@ from raftkafka.model.errors import RaftKafkaError
 from raftkafka.operations.local.layout import HOST
 from tests.support.backups import with_backup
 from tests.support.groups.failing_jobs import JOBS, QUEUE, create_letters, create_queue, work
+from tests.support.late_schedule import miss_target
 from tests.support.links.linked import LINK, link_to
 from tests.support.monitoring.dashboards import PanelQuery, panel_queries
 from tests.support.monitoring.prometheus_server import Prometheus, shortened, why_no_prometheus
@@ -133,6 +134,7 @@ async def load(cluster: Cluster, zookeeper_port: int, logins: str) -> AsyncItera
     await create_queue(cluster)
     await create_letters(cluster)
     await work(cluster, [b"good", b"fail"])
+    await miss_target(cluster)
     tasks = [
         asyncio.create_task(each)
         for each in (
