@@ -1,6 +1,6 @@
 """The tests of the previous release that may fail on today's code. A broken promise is mended, never excused.
 
-Empty the table when `PREVIOUS_RELEASE` changes.
+Empty the tables when `PREVIOUS_RELEASE` changes.
 """
 
 from __future__ import annotations
@@ -20,6 +20,9 @@ class Kind(Enum):
 Excuses = Mapping[str, tuple[Kind, str]]
 """A key is a file, a test, or a test with its parameters. Everything that it covers must fail."""
 
+NOW_ASKING: Final = {"docs/reference/cli.md": "rk topic delete-records logs"}
+"""Commands of the old pages that now ask on a terminal. They get --yes, so that the rest of their page is checked."""
+
 _MODEL_NODE: Final = (Kind.INTERNALS, "its model of a node accepts an unknown acquire mode, which real nodes refuse")
 _PRIVATE_READ: Final = (Kind.INTERNALS, "it calls the private Admin._read, which no longer takes the response's class")
 
@@ -36,10 +39,6 @@ EXCUSES: Final[Excuses] = {
         Kind.WORDING,
         "the page says ACL and permission",
     ),
-    "tests/console/test_rights.py::test_a_user_sees_only_the_subjects_that_an_administrator_has_allowed": (
-        Kind.WORDING,
-        "the page says ACL and permission",
-    ),
     "tests/console/test_tiers.py::test_sizes_by_tier_and_a_missing_object": (
         Kind.INTERNALS,
         "a topic opens on its messages, so the node has cached the object that the test then hides",
@@ -47,6 +46,10 @@ EXCUSES: Final[Excuses] = {
     "tests/console/test_timeline.py::test_a_partition_says_why_a_leader_changed": (
         Kind.INTERNALS,
         "a topic opens on its messages, and the test expects its partitions",
+    ),
+    "tests/console/test_topics.py::test_a_setting_is_changed_and_goes_back_to_its_default": (
+        Kind.STRICTER,
+        "a shorter retention needs a confirmation",
     ),
     "tests/console/test_topics.py::test_a_topic_grows": (
         Kind.INTERNALS,
