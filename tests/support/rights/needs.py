@@ -127,7 +127,7 @@ def may_know(rights, action, secret):
             return any(may(each, "TOPIC", f"_schemas:{subject}") for each in ("READ", "WRITE"))
         case "link password", _:
             return False
-        case "user", _ if action == "PromoteLink":
+        case "user", _ if action in ("CheckLink", "CreateLink", "PromoteLink"):
             return may("ALTER")  # the report names the quotas that differ; Kafka's DeleteAcls names users with it too
         case "user", _:
             return may("DESCRIBE") or (action in ("DescribeClientQuotas", "GET /quotas") and may("DESCRIBE_CONFIGS"))
