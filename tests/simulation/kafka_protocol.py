@@ -212,8 +212,11 @@ def _metadata(request: Metadata, names: dict[TopicId, str]) -> dict[str, Any]:
 
 def _list_offsets(request: ListOffsets, names: dict[TopicId, str]) -> dict[str, Any]:
     topics = [
-        {"name": names.get(topic_id, "?"), "partitions": each}
-        for topic_id, each in _by_topic(request.partitions).items()
+        {
+            "name": names.get(topic_id, "?"),
+            "partitions": [(each.partition, each.current_leader_epoch, each.timestamp) for each in rows],
+        }
+        for topic_id, rows in _by_topic(request.partitions).items()
     ]
     return {"replica_id": NO_NODE, "isolation_level": request.isolation_level, "topics": topics}
 
