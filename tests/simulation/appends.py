@@ -38,16 +38,18 @@ def in_python() -> Iterator[None]:
 def both_ways(simulate: Callable[[], _Outcome]) -> _Outcome:
     """Call `simulate` twice. Return the outcome of the compiled run, with a violation for each difference.
 
-    Three things would interleave differently, and happen in neither run. Work does not pause, because the Python code has
+    Four things would interleave differently, and happen in neither run. Work does not pause, because the Python code has
     more places to pause. A paused node does not find all its connections readable at once, because the compiled code
     serves those of producers in a callback of their own. For the same reason, a heartbeat that reports a failed write may
     leave before that write's response, so each connection has its own delays. Timeouts are not gathered into steps, because
-    the writes that compiled code takes have a timer of their own.
+    the writes that compiled code takes have a timer of their own. No read misses the page cache, because the dispatch
+    repeats a plain fetch that has missed it, and the simulated disk would draw its luck twice.
     """
     with (
         patch.multiple(loop, LOOK_S=0.0, RESUMES_AT_ONCE=False),
         patch.object(network, "SHARES_RANDOM", False),
         patch.object(timeouts, "TIMEOUT_STEP_S", 0.0),
+        patch.object(SimFile, "read_cached", SimFile.read),
     ):
         with _recording() as compiled:
             outcome = simulate()
