@@ -171,7 +171,8 @@ def test_a_seed_breaks_nothing(seed: int) -> None:
     outcome = SCENARIO.simulate(seed, faults_s=4.0)
     assert not outcome.violations, f"make sim SCENARIO=groups SECONDS_OF_FAULTS=4 SEED={seed}: {outcome.violations}"
     assert outcome.actions["grants"]
-    assert outcome.actions["logs loaded and compared"]
+    # A log with a flipped bit cannot be loaded.
+    assert outcome.actions.get("logs loaded and compared") or outcome.faults.get("bit_flip")
 
 
 def test_a_deliberate_bug_is_found() -> None:

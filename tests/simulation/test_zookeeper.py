@@ -94,16 +94,17 @@ def test_what_is_allowed_is_not_called_wrong(history: ZkHistory) -> None:
 
 
 @pytest.mark.release
-@pytest.mark.parametrize("seed", [2, 3])
-def test_clients_are_told_the_truth_under_faults(seed: int) -> None:
-    run = Run(SCENARIO, seed)
-    assert run.outcome().violations == [], f"make sim SCENARIO=zookeeper SEED={seed}"
-    history = run.feature(ZooKeeper).history
-    kinds = {each.kind for each in history.told}
+def test_clients_are_told_the_truth_under_faults() -> None:
+    """One seed alone may never resume a session that has a watch."""
+    kinds, resumed = set(), 0
+    for seed in (2, 3, 4):
+        run = Run(SCENARIO, seed)
+        assert run.outcome().violations == [], f"make sim SCENARIO=zookeeper SEED={seed}"
+        told = run.feature(ZooKeeper).history.told
+        kinds |= {each.kind for each in told}
+        resumed += len({(each.session, each.connection) for each in told}) - len({each.session for each in told})
     assert kinds == set(Kind)
-    sessions = {each.session: each.connection for each in history.told}
-    connections = {(each.session, each.connection) for each in history.told}
-    assert len(connections) > len(sessions)  # some sessions were resumed
+    assert resumed
 
 
 @pytest.mark.release
