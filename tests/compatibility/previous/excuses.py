@@ -20,7 +20,11 @@ class Kind(Enum):
 Excuses = Mapping[str, tuple[Kind, str]]
 """A key is a file, a test, or a test with its parameters. Everything that it covers must fail."""
 
-NOW_ASKING: Final = {"docs/reference/cli.md": "rk topic delete-records logs"}
+NOW_ASKING: Final = (
+    ("docs/reference/cli.md", "rk topic delete-records logs"),
+    ("docs/reference/cli.md", "rk config set retention.ms=3600000"),
+    ("docs/reference/cli.md", "rk config set log.retention.ms=86400000"),
+)
 """Commands of the old pages that now ask on a terminal. They get --yes, so that the rest of their page is checked."""
 
 _MODEL_NODE: Final = (Kind.INTERNALS, "its model of a node accepts an unknown acquire mode, which real nodes refuse")

@@ -66,7 +66,7 @@ def make_tree(tree: Path) -> dict[str, list[str]]:
     for file, text in texts.items():
         file.write_text(text, encoding="utf-8")
 
-    for page, command in NOW_ASKING.items():
+    for page, command in NOW_ASKING:
         text = (tree / page).read_text(encoding="utf-8")
         assert command in text, f"the previous release's {page} has no {command!r}"
         (tree / page).write_text(text.replace(command, f"{command} --yes"), encoding="utf-8")
