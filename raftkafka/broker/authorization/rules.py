@@ -85,7 +85,7 @@ class Access:
             name = self.topic_name(topic_id)
             if name is None or not self.authorizer.allows(self.context, operation, _TOPIC, name):
                 return False
-            if not self.authorizer.allows(self.context, _DESCRIBE, _TOPIC, name):
+            if operation != _DESCRIBE and not self.authorizer.allows(self.context, _DESCRIBE, _TOPIC, name):
                 return False
             if (target := self._reached(operation, topic_id)) and not self.may(operation, _TOPIC, target):
                 return False
