@@ -54,8 +54,9 @@ def check(content):
         assert _runs.sound_run(view, rules) == run
     os.pwrite(_descriptor(), batches, 3)
     read, expected = (_descriptor(), 3, len(batches), rules), (run, batches[: run[0]])
-    assert _runs.read_cached(read, False) in ((run, b""), None)
+    verified = None if run[-1] else (run, b"")  # a read that keeps no records gives up at an empty batch
+    assert _runs.read_cached(read, False) in (verified, None)
     assert _runs.read_cached(read, True) in (expected, None)
     job = _runs.prepare((read, (-1, 0, 100, rules)), True)
     assert _runs.results(job, True) == _runs.results(job, False) == [expected, None]
-    assert _runs.results(_runs.prepare((read, read), False), True) == [(run, b"")] * 2
+    assert _runs.results(_runs.prepare((read, read), False), True) == [verified] * 2
