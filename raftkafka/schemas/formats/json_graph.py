@@ -173,10 +173,10 @@ class Graph:
         """Add the properties that subschemas declare for the same object: `unevaluatedProperties` leaves them out."""
         inner = [(each, is_certain) for each in schema.get("allOf", ())]
         optional = [*schema.get("anyOf", ()), *schema.get("oneOf", ()), *schema.get("dependentSchemas", {}).values()]
-        optional += [schema[key] for key in ("if", "then", "else") if key in schema]
-        inner += [(each, False) for each in optional]
-        if "if" in schema:
+        if "if" in schema:  # without it, `then` and `else` have no effect
+            optional += [schema[key] for key in ("if", "then", "else") if key in schema]
             node.conditions.add(comparable(schema["if"]))
+        inner += [(each, False) for each in optional]
         found = [(each, self._entered(each, resolver), applies) for each, applies in inner]
         if "$ref" in schema and is_certain:
             found.append((*_resolved(schema["$ref"], resolver), True))

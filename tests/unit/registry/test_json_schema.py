@@ -205,6 +205,12 @@ def test_a_narrower_condition_cannot_leave_a_property_unevaluated():
     assert verdict(schema("a", "b"), schema("a", "b", added=TEXT)) == ""
 
 
+@pytest.mark.parametrize("branch", ["then", "else"])
+def test_a_branch_without_its_condition_evaluates_no_property(branch):
+    reader = D20 | OBJECT | {branch: having(note=TEXT), "unevaluatedProperties": False}
+    assert verdict(reader | {"if": branch == "then"}, reader)  # {"note": "x"} fits only the first
+
+
 SCALARS = [None, True, 0, 1, 2.5, "", "a", "ab"]
 VALUES = [
     *SCALARS,
