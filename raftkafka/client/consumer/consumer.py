@@ -39,7 +39,7 @@ from raftkafka.client.types import (
 from raftkafka.client.validation import checked_topic
 from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.backoff import Backoff
-from raftkafka.model.errors import ApiError, ConfigurationError
+from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
 from raftkafka.model.ids import GroupId, TimestampMs
 
 if TYPE_CHECKING:
@@ -383,6 +383,9 @@ class Consumer(Reading):
             await committer.commit(pending, has_failed=has_failed, timeout_s=self._api_timeout_s)
         except ApiError as error:
             self._commit_error = None if has_failed else error
+            is_refused = isinstance(error, RecordsLostError) or error.code is not ErrorCode.REQUEST_TIMED_OUT
+            if is_refused and has_failed and offsets is None:
+                committer.postponed.remove(pending.choices)  # a refused commit does not count later either
             raise
 
     def _work(self) -> Dispatch | OpenBatch | LastRead:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.integration.client.endings.generated import POLLS
+from tests.integration.client.endings.generated import POLLS, Program
 from tests.integration.client.endings.outcomes import draw, outcomes_of, violations
 from tests.support.example_counts import examples
 from tests.support.plugins.seeds import SEED
@@ -32,6 +32,12 @@ def assert_none(problems: list[str], count: int) -> None:
     assert not problems, f"{len(problems)} of {count} programs, such as:\n" + "\n".join(problems[:3])
 
 
+def repeats_failed_task(outcome) -> bool:
+    """A task has committed on its way out with an exception, and no read follows. Since 0.5.0, its records come again."""
+    *_, last, end = [None, *outcome.events]
+    return end == ["ends"] and last[::2] == ["commits", "at the next read"] and not outcome.lost
+
+
 def test_commits_are_final_and_run_and_batch_commit_only_inputs_with_outputs(today):
     assert_none([f"{found}: {each}" for each in today.values() if (found := violations(each))], len(today))
     assert any(each.final and each.of_kind("raises") for each in today.values())
@@ -41,7 +47,8 @@ def test_commits_are_final_and_run_and_batch_commit_only_inputs_with_outputs(tod
 def test_a_program_differs_from_a_release_only_where_that_has_lost_or_repeated_a_record(today, earlier):
     different = [(old, today[name]) for name, old in earlier.items() if old != today[name]]
     print(f"{len(different)} of {len(earlier)} programs differ")
-    assert_none([f"{old}\ntoday: {new}" for old, new in different if not (old.lost or old.repeated)], len(earlier))
+    unexplained = [(old, new) for old, new in different if not (old.lost or old.repeated or repeats_failed_task(new))]
+    assert_none([f"{old}\ntoday: {new}" for old, new in unexplained], len(earlier))
 
 
 @pytest.mark.release
@@ -55,3 +62,22 @@ def test_a_program_skips_no_more_than_in_a_release_except_what_it_has_committed_
 def test_the_checks_find_the_faults_of_the_releases(earlier):
     found = {each for outcome in earlier.values() for each in violations(outcome)}
     assert found >= {"a committed offset has fallen", "what the program has committed is processed again"}
+
+
+def test_a_refused_commit_in_a_finally_block_skips_nothing_later():
+    """The commit meets a lost output. The program catches that error, and polls again."""
+    program = Program(
+        name="refused",
+        reads="poll",
+        size=4,
+        reads_in="a function",
+        commits="in finally",
+        auto_commit_ms=60_000,
+        sends="unawaited",
+        catches="each read",
+        stops="async with",
+        faults={"output 0": "refused", "after the bill 1": "error"},
+    )
+    outcome = outcomes_of([program])["refused"]
+    assert outcome.of_kind("reads")[:2] == [[[0, 1, 2, 3]]] * 2
+    assert outcome.skipped == set()
