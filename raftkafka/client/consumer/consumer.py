@@ -371,11 +371,12 @@ class Consumer(Reading):
         committer, caller, work = group.committer, self._callers.latest, self._work()
         failure = None if caller.exception in (work.earlier_exception, self._commit_error) else caller.exception
         has_failed = failure is not None or self._last_read.is_abandoned
+        withdraw = None
         if offsets is not None:
             pending = committer.given(_places(offsets))
         elif has_failed:
             pending = committer.positions(including=())
-            committer.postpone(work.of_caller(), after_error=isinstance(failure, Exception))
+            withdraw = committer.postpone(work.of_caller(), after_error=isinstance(failure, Exception))
             self._last_read.committer = caller
         else:
             pending = committer.positions(including=work.of_caller())
@@ -384,8 +385,8 @@ class Consumer(Reading):
         except ApiError as error:
             self._commit_error = None if has_failed else error
             is_refused = isinstance(error, RecordsLostError) or error.code is not ErrorCode.REQUEST_TIMED_OUT
-            if is_refused and has_failed and offsets is None:
-                committer.postponed.remove(pending.choices)  # a refused commit does not count later either
+            if is_refused and withdraw is not None:
+                withdraw()  # a refused commit does not count later either
             raise
 
     def _work(self) -> Dispatch | OpenBatch | LastRead:

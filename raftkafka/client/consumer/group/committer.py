@@ -136,11 +136,12 @@ class Committer:
         elif self.postponed:
             self.postponed.remove_sought()
 
-    def postpone(self, states: Collection[PartitionFetch], *, after_error: bool) -> None:
-        """Commit the unfinished records of these partitions later."""
+    def postpone(self, states: Collection[PartitionFetch], *, after_error: bool) -> Callable[[], None]:
+        """Commit the unfinished records of these partitions later, unless the returned function is called."""
         unfinished = [each.topic_partition for each in states if each.finished < each.buffered.position]
-        self.postponed.add(self.positions(states, unfinished).choices, after_error=after_error)
+        withdraw = self.postponed.add(self.positions(states, unfinished).choices, after_error=after_error)
         self._on_work()
+        return withdraw
 
     async def commit_postponed(self, limit_s: float = inf) -> None:
         """A failure is logged."""

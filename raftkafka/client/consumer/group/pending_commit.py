@@ -137,9 +137,18 @@ class Postponed:
     def __bool__(self) -> bool:
         return bool(self._rows)
 
-    def add(self, choices: Mapping[TopicPartition, Choice], *, after_error: bool) -> None:
+    def add(self, choices: Mapping[TopicPartition, Choice], *, after_error: bool) -> Callable[[], None]:
+        """Returns a function that withdraws these rows, and brings back those of earlier commits."""
         condition = _Condition.PROGRAM_GOES_ON if after_error else _Condition.NEVER
+        earlier = {each: self._rows[each] for each in choices if each in self._rows}
         self._rows.update((each, (choice, condition)) for each, choice in choices.items())
+
+        def withdraw() -> None:
+            own = [each for each, (choice, _) in self._rows.items() if choices.get(each) is choice]
+            self.remove(own)
+            self._rows.update((each, earlier[each]) for each in own if each in earlier)
+
+        return withdraw
 
     def remove(self, partitions: Collection[TopicPartition]) -> None:
         for each in partitions:

@@ -143,6 +143,27 @@ async def test_a_commit_in_an_except_block_counts_once_the_program_goes_on(
     assert "batch" not in caplog.text
 
 
+@pytest.mark.parametrize(("follows_a_commit", "offset"), [(False, 1), (True, 3)])
+async def test_a_refused_commit_in_an_except_block_withdraws_only_its_own_part(
+    topic, member_of, coordinator, follows_a_commit, offset
+):
+    topic(records=5)
+    async with member_of(enable_auto_commit=False) as consumer:
+        consumer.subscribe(["t"])
+        await consumer.poll(10_000, 1)
+        await consumer.commit()
+        try:
+            await consumer.poll(10_000, 2)
+            raise ValueError
+        except ValueError:
+            if follows_a_commit:
+                await consumer.commit()
+            coordinator.refuse(OffsetCommit, ErrorCode.OFFSET_METADATA_TOO_LARGE)
+            with pytest.raises(ApiError, match="OFFSET_METADATA_TOO_LARGE"):
+                await consumer.commit()
+    assert committed(coordinator) == offset
+
+
 @pytest.mark.parametrize("error", [KeyError, asyncio.CancelledError])
 async def test_a_commit_in_a_finally_block_of_a_task_that_fails_leaves_out_its_records(consumer, coordinator, error):
     async def read() -> None:
