@@ -6,14 +6,13 @@
 from __future__ import annotations
 
 import difflib
-import os
-import sys
 from collections.abc import Container, Iterator, Mapping, Sequence
 from typing import Final
 
 import click
 
 from raftkafka.cli.conflicts import Typed, check_options
+from raftkafka.terminal.ending import why_not_text
 
 COMMANDS: Final[Mapping[str, Sequence[str]]] = {
     "backups": ("backup",),
@@ -193,8 +192,4 @@ def _check_text(value: str, context: click.Context) -> None:
     try:
         value.encode()
     except UnicodeEncodeError:
-        typed = os.fsencode(value).decode("ascii", "backslashreplace")
-        raise click.UsageError(
-            f"{typed!r} is not valid {sys.getfilesystemencoding().upper()}: it was typed or saved in another encoding",
-            ctx=context,
-        ) from None
+        raise click.UsageError(why_not_text(value), ctx=context) from None

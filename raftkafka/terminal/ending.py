@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import io
 import os
 import sys
@@ -15,6 +16,10 @@ if TYPE_CHECKING:
 
 FAILED: Final = 1
 INTERRUPTED: Final = 130
+
+_BYTES_OR_ESCAPES: Final = "raftkafka.bytes_or_escapes"
+_NEVER_FAILING: Final = {"strict": "backslashreplace", "surrogateescape": _BYTES_OR_ESCAPES}
+"""For each error handler that Python gives to stdout, one that prints escapes where it would raise."""
 
 
 class _WholeWrites(io.FileIO):
@@ -45,10 +50,29 @@ def open_standard_streams() -> None:
         # With PYTHONUNBUFFERED, a write may be short. Neither `print` nor our commands look at its count.
         file = _WholeWrites(stdout.fileno(), "w", closefd=False)
         sys.stdout = io.TextIOWrapper(file, stdout.encoding, stdout.errors, write_through=True)
-    if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.errors == "strict":
-        # Characters that the terminal cannot encode are printed as escapes.
-        sys.stdout.reconfigure(errors="backslashreplace")
+    if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.errors in _NEVER_FAILING:
+        codecs.register_error(_BYTES_OR_ESCAPES, _byte_or_escape)
+        sys.stdout.reconfigure(errors=_NEVER_FAILING[sys.stdout.errors])
     sys.stdout, sys.stderr = guard(sys.stdout), guard(sys.stderr)
+
+
+def _byte_or_escape(error: UnicodeError) -> tuple[bytes, int]:
+    """In the C locale, a byte of a path or an argument is printed as it came."""
+    assert isinstance(error, UnicodeEncodeError)
+    encoded = [
+        each.encode("ascii", "surrogateescape" if "\udc80" <= each <= "\udcff" else "backslashreplace")
+        for each in error.object[error.start : error.end]
+    ]
+    return b"".join(encoded), error.end
+
+
+def why_not_text(text: str) -> str:
+    """Why `text` could not be encoded: it has bytes of another encoding, or the locale lacks its characters."""
+    typed = text.encode("utf-8", "surrogateescape")
+    shown, encoding = typed.decode("ascii", "backslashreplace"), sys.getfilesystemencoding().upper()
+    if typed.decode("utf-8", "ignore").encode() == typed:
+        return f"{shown!r} is not in {encoding}, the encoding of the locale: set LC_ALL=C.UTF-8"
+    return f"{shown!r} is not valid UTF-8: it was typed or saved in another encoding"
 
 
 def complain(text: str) -> None:
@@ -78,10 +102,7 @@ def guarded(work: Callable[[], int], tell: Callable[[str], None]) -> int:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0
     except UnicodeEncodeError as error:
-        typed = (
-            error.object[error.start : error.end].encode("utf-8", "surrogateescape").decode("ascii", "backslashreplace")
-        )
-        tell(f"{typed!r} is not valid UTF-8: it was typed or saved in another encoding")
+        tell(why_not_text(error.object[error.start : error.end]))
         return FAILED
     except OSError as error:
         tell(f"{error.filename}: {error.strerror}" if error.filename else error.strerror or str(error))
