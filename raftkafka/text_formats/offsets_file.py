@@ -9,7 +9,8 @@ from __future__ import annotations
 import csv
 import io
 import re
-from collections.abc import Iterable, Iterator, Sequence
+import sys
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -30,6 +31,11 @@ _SEPARATOR_LINE: Final = re.compile(r"sep=([,;\t])")
 _WHOLE: Final = re.compile(r"0*\d{1,19}", re.ASCII)
 _DECIMALS: Final = re.compile(r"(?<=\d)[.,]00?")
 """The fraction of an integer written as `5.0`. Three zeros could follow a thousands separator."""
+FORMULA: Final = re.compile(r"^[' ]*[=+\-@\t\r\n]")
+"""A cell that gets an apostrophe, which makes it text in a spreadsheet. The console's CSV has the same pattern.
+
+It also matches its own result, so that a reader knows which apostrophe to remove.
+"""
 _OFFSET_NAMES: Final = ("offset", "newoffset", "currentoffset")
 
 
@@ -89,12 +95,27 @@ def _offsets_in(content: bytes, file: Path, group_id: str) -> dict[TopicPartitio
 def write_offsets(group_id: str, offsets: Iterable[tuple[TopicPartition, int]], *, with_group: bool) -> str:
     """The inverse of `read_offsets`."""
     text = io.StringIO()
-    # The module does not quote a carriage return, or a byte-order mark at the start of the file.
-    is_odd = with_group and ("\r" in group_id or group_id.startswith("\ufeff"))
+    # The module does not quote a carriage return, the other separators of spreadsheets, or a byte-order mark.
+    is_odd = with_group and any(each in group_id for each in "\r;\t\ufeff")
     writer = csv.writer(text, lineterminator="\n", quoting=csv.QUOTE_NONNUMERIC if is_odd else csv.QUOTE_MINIMAL)
     for each, offset in offsets:
-        writer.writerow(([group_id] if with_group else []) + [each.topic, each.partition, offset])
+        names = [group_id, each.topic] if with_group else [each.topic]
+        writer.writerow([*map(_as_text, names), each.partition, offset])
     return text.getvalue()
+
+
+def print_offsets(group_id: str, offsets: Mapping[TopicPartition, int], *, with_group: bool) -> None:
+    """Print UTF-8 in every locale, because an escape would be read as part of the name."""
+    sys.stdout.flush()
+    sys.stdout.buffer.write(write_offsets(group_id, sorted(offsets.items()), with_group=with_group).encode())
+
+
+def _as_text(name: str) -> str:
+    return f"'{name}" if FORMULA.match(name) else name
+
+
+def _name_in(cell: str) -> str:
+    return cell.removeprefix("'") if FORMULA.match(cell) else cell
 
 
 def _exported_rows(text: str, group_id: str) -> list[tuple[int, list[str]]]:
@@ -105,7 +126,8 @@ def _exported_rows(text: str, group_id: str) -> list[tuple[int, list[str]]]:
     reader = csv.reader(io.StringIO(text, newline=""), strict=True)
     rows = []
     try:
-        for row in filter(None, reader):
+        for cells in filter(None, reader):
+            row = [*map(_name_in, cells)]
             if len(row) != 4 or why_illegal(row[1]) is not None or not all(map(_WHOLE.fullmatch, row[2:])):
                 return []
             rows.append((reader.line_num, row))
@@ -126,7 +148,7 @@ def _rows(file: Path, text: str) -> Iterator[tuple[int, list[str]]]:
     )
     try:
         for row in reader:
-            cells = [cell.strip() for cell in row]
+            cells = [_name_in(cell.strip()) for cell in row]
             if any(cells):
                 yield reader.line_num + (told is not None), cells
     except csv.Error as error:

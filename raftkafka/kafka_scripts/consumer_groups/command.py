@@ -311,10 +311,10 @@ async def _reset(admin: Admin, parsed: Parsed) -> int:
     if not parsed.has("export"):
         sys.stdout.write(tables.new_offsets(moved))
         return code
-    from raftkafka.text_formats.reset_scope import write_offsets
+    from raftkafka.text_formats.offsets_file import print_offsets
 
     for name, offsets in moved.items():
-        sys.stdout.write(write_offsets(name, sorted(offsets.items()), with_group=len(moved) > 1))
+        print_offsets(name, offsets, with_group=len(moved) > 1)
     return code
 
 

@@ -1,5 +1,8 @@
 from __future__ import annotations
 
+import csv
+import io
+
 import click
 import pytest
 from hypothesis import example, given
@@ -7,7 +10,9 @@ from hypothesis import strategies as st
 
 from raftkafka.cli.main import main
 from raftkafka.client.types import TopicPartition
+from raftkafka.text_formats.offsets_file import FORMULA, print_offsets
 from raftkafka.text_formats.reset_scope import datetime_ms, duration_ms, read_offsets, scope_of, write_offsets
+from tests.support.paths import ROOT
 
 T0, T1 = TopicPartition("t", 0), TopicPartition("u", 12)
 
@@ -53,13 +58,39 @@ def test_what_is_exported_is_read_again(tmp_path_factory, offsets, with_group):
     assert read_offsets(file, "g") == offsets
 
 
-@given(st.lists(st.text(' \t\r\n;,"\ufeffg', min_size=1, max_size=5), min_size=1, max_size=4, unique=True))
+@given(st.lists(st.text(" \t\r\n;,\"\ufeffg='", min_size=1, max_size=5), min_size=1, max_size=4, unique=True))
 @example(["a;b;c", "a\tb\tc", "a ", "a"])
+@example(["=1", "'=1", "''=1", " =1", "'a", "'"])
 def test_an_export_of_groups_with_any_ids_is_read_again(tmp_path_factory, groups):
     file = tmp_path_factory.mktemp("offsets") / "offsets.csv"
     exports = [write_offsets(each, [(T0, offset)], with_group=True) for offset, each in enumerate(groups)]
     file.write_bytes("".join(exports).encode())
     assert [read_offsets(file, each) for each in groups] == [{T0: offset} for offset in range(len(groups))]
+
+
+@pytest.mark.parametrize("group", ["=1+1", "+1", "-1", "@SUM(A1)", "\t=1", "\r=1", " =1", "a;=1;", "a\t=1", "a\n=1"])
+@pytest.mark.parametrize("separator", ",;\t")
+def test_no_name_is_a_formula_in_a_spreadsheet(group, separator):
+    text = write_offsets(group, [(TopicPartition("-A1", 0), 5)], with_group=True)
+    (row,) = csv.reader(io.StringIO(text, newline=""), delimiter=separator)
+    assert not [cell for cell in row if cell.lstrip().startswith(tuple("=+-@"))]
+
+
+@pytest.mark.parametrize("content", ["'-a,0,5", "-a,0,5", "'=g,'-a,0,5", "=g,-a,0,5", "'=g;'-a;0;5"])
+def test_a_name_is_read_with_and_without_its_apostrophe(tmp_path, content):
+    (tmp_path / "offsets.csv").write_text(content)
+    assert read_offsets(tmp_path / "offsets.csv", "=g") == {TopicPartition("-a", 0): 5}
+
+
+def test_the_console_takes_the_same_cells_for_formulas():
+    script = (ROOT / "raftkafka/console/static/js/components/export.js").read_text()
+    assert f"const FORMULA = /{FORMULA.pattern}/;" in script
+
+
+def test_an_export_is_utf_8_in_every_locale(monkeypatch):
+    monkeypatch.setattr("sys.stdout", stdout := io.TextIOWrapper(io.BytesIO(), "ascii", "backslashreplace"))
+    print_offsets("Zoë", {TopicPartition("t", 0): 5}, with_group=True)
+    assert stdout.buffer.getvalue() == "Zoë,t,0,5\n".encode()
 
 
 def test_spaces_that_an_editor_has_left_around_a_group_are_ignored(tmp_path):
