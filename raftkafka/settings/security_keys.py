@@ -207,6 +207,7 @@ FAMILIES: Final = (
 
 _SECRET_WORDS: Final = (
     "password", "passphrase", "secret", "jaas", "credential", "keystore.key", "certificate", "master.key", "access.key",
+    "user.info", "license",
 )  # fmt: skip
 _OF_PLUGINS: Final = ("rlmm.config.", "rsm.config.")
 

@@ -10,8 +10,8 @@ from typing import Final
 
 from raftkafka.model.frozen import frozen
 from raftkafka.model.text_files import decode
+from raftkafka.settings.files.hiding import HIDDEN, may_show
 from raftkafka.settings.files.properties import Property, scan
-from raftkafka.settings.security_keys import is_secret
 
 _LINE: Final = re.compile(r"[^\r\n]*(?:\r\n|\r|\n|$)")
 _END: Final = re.compile(r"[\r\n]*\Z")
@@ -106,8 +106,9 @@ class Draft:
         self.text = "".join(lines)
 
     def _note(self, key: str, written: str, why: str) -> None:
-        if (name := written.partition("=")[0]) != written and is_secret(name):
-            written = f"{name}=[hidden]"
+        name, has_value, value = written.partition("=")
+        if has_value and not may_show(name, value):
+            written = f"{name}={HIDDEN}"
         self._why[key] = (written, [*self._why.get(key, ("", []))[1], why])
 
 

@@ -17,6 +17,7 @@ from raftkafka.model.text_files import TextFile, as_latin_1, decode, has_foreign
 from raftkafka.settings import kafka_keys, parsers
 from raftkafka.settings.files import aiven
 from raftkafka.settings.files.findings import Finding, Level
+from raftkafka.settings.files.hiding import is_pem_line, may_show, without_quotes
 from raftkafka.settings.files.properties import Property, natural_lines, scan
 from raftkafka.settings.files.recognition import check_node_file, is_read, nearest, note_on
 from raftkafka.settings.files.roles import with_roles
@@ -24,7 +25,6 @@ from raftkafka.settings.files.surroundings import NOTHING, Surroundings, Unavail
 from raftkafka.settings.keys import KEYS, tiering
 from raftkafka.settings.keys.key import Key
 from raftkafka.settings.providers import Providers, has_placeholder
-from raftkafka.settings.security_keys import is_secret
 from raftkafka.settings.validate import advise, faults
 from raftkafka.settings.values import Settings
 
@@ -119,7 +119,9 @@ class Reading:
             return parser(text)
         except ValueError as error:
             # A parser's message quotes the value, and a provider's value may be a secret.
-            why = "the value from the config provider is not valid here" if text != self.found[name].value else error
+            why = without_quotes(str(error), name, text)
+            if text != self.found[name].value:
+                why = "the value from the config provider is not valid here"
             if is_lenient:
                 self.warning(name, f"'{name}' is ignored: {why}")
             else:
@@ -213,7 +215,7 @@ class Reading:
                 self._findings.append(Finding(file=self._source, line=found.line, level=Level.NOTE, text=text))
             self.found[found.key] = found
             if has_foreign_bytes("".join(lines[found.line - 1 : found.last_line])):
-                shown = "the value" if is_secret(found.key) else repr(found.value)
+                shown = repr(found.value) if may_show(found.key, found.value) else "the value"
                 text = (
                     f"{found.key}: {shown} is read as ISO 8859-1, as Java does; save the file as UTF-8 if that is wrong"
                 )
@@ -227,7 +229,11 @@ class Reading:
                 self.note(name, f"{name}: the quotation marks are part of the value")
             return
         note = note_on(name)
-        if note is None:
+        if note is None and is_pem_line(name):
+            self.error(
+                name, "this line is no setting: if it continues a value, end the line before it with a backslash"
+            )
+        elif note is None:
             self.error(name, f"unknown key '{name}'{nearest(name)}")
         elif name in kafka_keys.UNENFORCED and self.found[name].value:
             self.warning(name, f"'{name}' is ignored: {note}; {kafka_keys.UNENFORCED[name]}")

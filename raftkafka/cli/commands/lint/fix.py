@@ -20,10 +20,9 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.text_files import decode
 from raftkafka.operations.repair import Draft, Known, Repair, repair
 from raftkafka.settings.files.findings import Finding, Level
-from raftkafka.settings.files.properties import natural_lines, scan
+from raftkafka.settings.files.hiding import without_secrets
 from raftkafka.settings.files.recognition import check_node_file
 from raftkafka.settings.parsers import integer, listener
-from raftkafka.settings.security_keys import is_secret
 from raftkafka.terminal.output import as_json, line, printable, say
 
 
@@ -129,19 +128,9 @@ def _show(found: Sequence[Finding], repaired: Repair, left: Sequence[Finding]) -
 
 
 def _diff(draft: Draft) -> list[str]:
-    """A file with a store's credentials gets no context, which `patch` would not find once they are hidden."""
-    before, after = _hiding_credentials(draft.original), _hiding_credentials(draft.text)
-    context = 3 if before == natural_lines(draft.original) else 0
-    return list(difflib.unified_diff(before, after, draft.name, draft.name, lineterm="", n=context))
-
-
-def _hiding_credentials(text: str) -> list[str]:
-    lines = natural_lines(text)
-    for each in scan(text)[0]:
-        is_of_store = "object." in each.key or each.key.startswith("rsm.config.")
-        if is_of_store and (is_secret(each.key) or ".key" in each.key or {"@", "?"} & set(each.value)):
-            lines[each.line - 1 : each.last_line] = [f"{each.key}=[hidden]"] + [""] * (each.last_line - each.line)
-    return lines
+    """The diff has no context, which `patch` would not find where it is hidden."""
+    before, after = without_secrets(draft.original), without_secrets(draft.text)
+    return list(difflib.unified_diff(before, after, draft.name, draft.name, lineterm="", n=0))
 
 
 def _say_outcome(

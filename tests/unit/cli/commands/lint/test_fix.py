@@ -104,3 +104,41 @@ def test_certificates_are_not_announced_if_none_are_needed(tmp_path, capsys):
     assert "2 files written" in out
     assert "--certs has no effect" in err
     assert "has the certificates" not in err
+
+
+SECRETS = [
+    "ssl.keystore.password=hunter2",
+    "ssl.keystore.pasword=hunter2",
+    "ssl.key.password hunter2",
+    "ssl.key.password=hunter2\\u12",
+    "ssl.key.password=hun\\\n  hunter2",
+    "ssl.key.pw=hunter2\xe9",
+    "#ssl.key.password=hunter2",
+    "# The admin logs in with hunter2.",
+    'listener.name.a.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \\\n user_a="hunter2";',
+    'sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required\n  password="hunter2"\n  user_a="hunter2";',
+    'sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \\ \n  user_a="hunter2";',
+    "ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIIEvQhunter2IBADANBgkqhkiG9w0BAQEFAASC\n-----END PRIVATE KEY-----",
+    'schema.registry.basic.auth.user.info="a:hunter2"',
+    "schema.registry.basic.auth.user.inf=a:hunter2",
+    "confluent.metadata.basic.auth.user.info=a:hunter2",
+    'schema.registry.url="https://a:hunter2@registry"',
+    "schema.registry.urll=https://a:hunter2@registry",
+    "schema.registry.url=ftp://a:hunter2@registry",
+    "otel.exporter.otlp.endpoint=htp://collector/?token=hunter2",
+    "sasl.oauthbearer.jwks.endpoint.url=htp://a:hunter2@issuer",
+    "object.store.endpoint=ftp://a:hunter2@store",
+    "object.store.url=s4://a:hunter2@bucket",
+    "rsm.config.storage.key=hunter2",
+    "num.partitions=1\\\nssl.key.password=hunter2",
+]
+
+
+@pytest.mark.parametrize("options", [[], ["--json"]])
+@pytest.mark.parametrize("secret", SECRETS)
+def test_no_secret_is_printed(files, capsys, secret, options):
+    files[0].write_bytes(f"log.retention.hour=5\n{secret}\nlog.segment.byte=2000000\n".encode("latin-1"))
+    fix(files[:1], "--dry-run", *options)
+    out, err = capsys.readouterr()
+    assert "+log.retention.hours=5" in out
+    assert "hunter2" not in out + err
