@@ -11,6 +11,7 @@ import click
 from raftkafka.cli.admin import admin_of
 from raftkafka.cli.options import bootstrap_option, cluster_options, node_option, timeout_option, warn_of_principal
 from raftkafka.cli.questions import confirm_deletion, yes_option
+from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.topics import SUBJECT_PREFIX
 from raftkafka.operations.access_text import resource_text, sentence, subject_of
 from raftkafka.terminal.ending import FAILED
@@ -220,6 +221,7 @@ def remove(
     ]
 
     withdraws = bool(given["user"]) and not (everything or permission)
+    asked: set[AclBinding] | None = None
 
     async def ask() -> tuple[list[AclBinding], set[AclBinding], list[AclBinding]]:
         async with admin_of(
@@ -228,6 +230,10 @@ def remove(
             visible = await _visible(admin)
             before = visible or []
             matching = _matching(before, filters)
+            if asked is not None and (unasked := sorted(map(sentence, matching - asked))):
+                raise RaftKafkaError(
+                    f"nothing was removed, because this ACL was added after the question: {unasked[0]}"
+                )
             kept = [each for each in before if each not in matching]
             is_open = await _is_open(admin) if left_without_acls(matching, kept) else False
             chosen, denials = filters, []
@@ -245,9 +251,11 @@ def remove(
             return removed, left, denials
 
     async def losses(admin: Admin) -> list[str]:
+        nonlocal asked
         if (visible := await _visible(admin)) is None:
             return ["every ACL that matches; listing them needs DESCRIBE on the cluster"]
         matching = _matching(visible, filters)
+        asked = {*matching}
         kept = [each for each in visible if each not in matching]
         if withdraws:
             is_open = await _is_open(admin) if left_without_acls(matching, kept) else False

@@ -167,8 +167,12 @@ class Admin(
         )
         return (await self.create_topics([topic]))[0]
 
-    async def delete_topics(self, names: Iterable[str], *, retry_on_quota_violation: bool = True) -> list[DeletedTopic]:
-        """Delete topics by name. A quota applies as in `create_topics`.
+    async def delete_topics(
+        self, names: Iterable[str | TopicMetadata], *, retry_on_quota_violation: bool = True
+    ) -> list[DeletedTopic]:
+        """Delete topics. A quota applies as in `create_topics`.
+
+        A result of `describe_topics` is deleted by its id, so a newer topic of the same name stays (UNKNOWN_TOPIC_ID).
 
         Raises:
             ApiError: for the first refused topic; the others may have been deleted.
@@ -176,7 +180,8 @@ class Admin(
         from raftkafka.client.admin.topic_changes import change_topics
         from raftkafka.model.api.topics import DeleteTopics, TopicToDelete
 
-        request = DeleteTopics(topics=tuple(TopicToDelete(name=name) for name in names), timeout_ms=self._timeout_ms)
+        rows = [TopicToDelete(name=it) if isinstance(it, str) else TopicToDelete(topic_id=it.topic_id) for it in names]
+        request = DeleteTopics(topics=tuple(rows), timeout_ms=self._timeout_ms)
         return await change_topics(self._router, request, retry_on_quota_violation=retry_on_quota_violation)
 
     async def create_partitions(
@@ -268,8 +273,12 @@ class Admin(
         request = AlterClientQuotas(entries=tuple(entries), validate_only=validate_only, timeout_ms=self._timeout_ms)
         quotas.check_altered(await self._change(request, quotas.first_error))
 
-    async def delete_records(self, targets: Mapping[TopicPartition, int]) -> dict[TopicPartition, int]:
+    async def delete_records(
+        self, targets: Mapping[TopicPartition, int], *, topic: TopicMetadata | None = None
+    ) -> dict[TopicPartition, int]:
         """Delete records below these offsets (-1: the high watermark).
+
+        `topic` describes the one topic of all targets. With it, a newer topic of the same name loses no records.
 
         Returns each partition's lowest log start offset among its live replicas.
 
@@ -278,8 +287,11 @@ class Admin(
         """
         from raftkafka.client.offsets import delete_records
 
+        if topic is not None and any(each.topic != topic.name for each in targets):
+            raise ValueError(f"all targets must be partitions of topic {topic.name!r}")
         offsets = {tp: Offset(offset) for tp, offset in targets.items()}
-        answers = await delete_records(self._router, offsets, timeout_s=self._timeout_s)
+        only = None if topic is None else topic.topic_id
+        answers = await delete_records(self._router, offsets, timeout_s=self._timeout_s, only=only)
         return {tp: int(answer.low_watermark) for tp, answer in answers.items()}
 
     # Reading

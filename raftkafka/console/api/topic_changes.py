@@ -175,11 +175,8 @@ async def purge_topic(call: Call[NoQuery, ConfirmTopic]) -> None:
     """The leaders judge this as any DeleteRecords: the caller's ACLs, and whether the topic may lose records."""
     topic = await _confirmed_topic(call)
     admin = await call.context.admin()
-    if call.body.topic_id is None:
-        partitions = [TopicPartition(topic.name, each.partition) for each in topic.partitions]
-        await admin.delete_records(dict.fromkeys(partitions, TO_HIGH_WATERMARK))
-    else:
-        await admin.purge_by_id(topic)
+    targets = {TopicPartition(topic.name, each.partition): TO_HIGH_WATERMARK for each in topic.partitions}
+    await admin.delete_records(targets, topic=None if call.body.topic_id is None else topic)
 
 
 @ROUTES.add("DELETE", "/topics/{topic}", "Delete a topic with all its records")
@@ -187,10 +184,7 @@ async def delete_topic(call: Call[NoQuery, ConfirmTopic]) -> None:
     context = call.context
     topic = await _confirmed_topic(call)
     admin = await context.admin()
-    if call.body.topic_id is None:
-        await admin.delete_topics([topic.name])
-    else:
-        await admin.delete_by_id(topic)
+    await admin.delete_topics([topic.name if call.body.topic_id is None else topic])
 
     async def is_gone() -> bool:
         return all(each.topic_id != topic.topic_id for each in await context.broker.known([topic.name]))

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Collection, Sequence
 
 from raftkafka.client.admin.admin import Admin
+from raftkafka.client.admin.asked_topics import AskedTopics
 from raftkafka.client.admin.config_losses import broker_configs
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.frozen import frozen
@@ -51,7 +52,7 @@ async def apply_contents(wanted: Contents, options: Options, admin: Admin, opera
     )
     # The brokers validate a change only for a user that may make it, and a comparison needs no such right.
     to_validate = [] if options.only_compares else plan.in_order()
-    refused = await refusals(admin, to_validate, has_authorizer=state.contents.acls is not None)
+    refused = await refusals(admin, to_validate, state.asked, has_authorizer=state.contents.acls is not None)
     faulty = {each.line for each in plan.mistakes} - {0}
     if plan.mistakes or refused:
         raise MistakesError([*plan.mistakes, *[each for each in refused if each.line not in faulty]])
@@ -64,7 +65,7 @@ async def apply_contents(wanted: Contents, options: Options, admin: Admin, opera
         if options.only_compares:
             _show_drift(plan, report)
         else:
-            await _carry_out(admin, plan.in_order(), options, report)
+            await _carry_out(admin, plan.in_order(), state.asked, options, report)
     finally:
         report.end()
     return plan.has_drifted
@@ -77,7 +78,9 @@ def _show_drift(plan: Plan, report: Report) -> None:
     report.lines([f"The cluster has drifted: {counted(count, 'difference')}." if count else "Nothing to change."])
 
 
-async def _carry_out(admin: Admin, changes: Sequence[Change], options: Options, report: Report) -> None:
+async def _carry_out(
+    admin: Admin, changes: Sequence[Change], asked: AskedTopics, options: Options, report: Report
+) -> None:
     missing = [guard for guard in Guard if guard not in options.allowed and any(guard in it.needs for it in changes)]
     if not changes:
         report.lines(["Nothing to change."])
@@ -92,13 +95,15 @@ async def _carry_out(admin: Admin, changes: Sequence[Change], options: Options, 
     else:
         if options.confirm is not None:
             await options.confirm(admin, changes)
-        await _make(admin, changes, report)
+            await asked.check_same(admin, _topics_of(changes))
+        await _make(admin, changes, asked, report)
 
 
-async def _make(admin: Admin, changes: Sequence[Change], report: Report) -> None:
+async def _make(admin: Admin, changes: Sequence[Change], asked: AskedTopics, report: Report) -> None:
     for batch in batches(changes):
         try:
-            await send(admin, batch)
+            await asked.check_same(admin, _topics_of(batch))
+            await send(admin, batch, asked)
         except BaseException:  # Ctrl-C too
             say(
                 f"stopped after {report.made} of {counted(len(changes), 'change')}. The next {len(batch)}, from "
@@ -108,3 +113,7 @@ async def _make(admin: Admin, changes: Sequence[Change], report: Report) -> None
         report.made += len(batch)
         report.changes(batch)
     report.lines([f"Made {counted(report.made, 'change')}."])
+
+
+def _topics_of(changes: Sequence[Change]) -> list[str]:
+    return [str(item) for section, item in [each.item for each in changes] if section == "topics"]

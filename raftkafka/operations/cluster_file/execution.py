@@ -7,6 +7,7 @@ from dataclasses import asdict
 from typing import Final, assert_never
 
 from raftkafka.client.admin.admin import Admin
+from raftkafka.client.admin.asked_topics import AskedTopics
 from raftkafka.client.admin.passwords import upsertion
 from raftkafka.model.api.scram import ScramDeletion
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -40,7 +41,9 @@ def batches(changes: Sequence[Change]) -> Iterator[list[Change]]:
         yield batch
 
 
-async def refusals(admin: Admin, changes: Sequence[Change], *, has_authorizer: bool) -> list[Mistake]:
+async def refusals(
+    admin: Admin, changes: Sequence[Change], asked: AskedTopics, *, has_authorizer: bool
+) -> list[Mistake]:
     """What the brokers would refuse. Changes nothing. Raises ApiError if they do not answer."""
     found: list[Mistake] = []
     if has_authorizer and any(each.step in (*ACL_STEPS, Step.SET_USERS, Step.DELETE_USERS) for each in changes):
@@ -55,7 +58,7 @@ async def refusals(admin: Admin, changes: Sequence[Change], *, has_authorizer: b
     while left and len(found) < REFUSALS_MAX:
         batch = left.pop(0)
         try:
-            await send(admin, batch, validate_only=True)
+            await send(admin, batch, asked, validate_only=True)
         except ApiError as error:
             if error.code in _NO_VERDICT:
                 raise
@@ -71,7 +74,7 @@ async def refusals(admin: Admin, changes: Sequence[Change], *, has_authorizer: b
     return found
 
 
-async def send(admin: Admin, batch: Sequence[Change], *, validate_only: bool = False) -> None:
+async def send(admin: Admin, batch: Sequence[Change], asked: AskedTopics, *, validate_only: bool = False) -> None:
     """Raises ApiError; the other changes of the batch may have been made."""
     step, rows = batch[0].step, [each.row for each in batch]
     assert step in _VALIDATED or not validate_only
@@ -94,6 +97,6 @@ async def send(admin: Admin, batch: Sequence[Change], *, validate_only: bool = F
         case Step.CONFIGS:
             await admin.alter_configs(dict(rows), validate_only=validate_only)
         case Step.DELETE_TOPICS:
-            await admin.delete_topics(rows)
+            await admin.delete_topics([asked.described[name] for name in rows])
         case _:
             assert_never(step)

@@ -5,11 +5,10 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Collection, Iterable, Iterator
-from typing import Final, assert_never
+from typing import Final
 
-from raftkafka.model.api.configs import ResourceType
-from raftkafka.operations.cluster_file.plan.changes import Change, Guard, Plan, Step
-from raftkafka.operations.cluster_file.scope import Item, name_of
+from raftkafka.operations.cluster_file.plan.changes import Change, Guard, Plan
+from raftkafka.operations.cluster_file.scope import name_of
 from raftkafka.terminal.output import show
 
 _ACTIONS: Final = {"+": "create", "~": "alter", "-": "delete"}
@@ -49,7 +48,7 @@ def _lines(changes: Iterable[Change], allowed: Collection[Guard]) -> Iterator[st
 
 
 def _document(change: Change) -> dict[str, object]:
-    section, item = _item_of(change)
+    section, item = change.item
     return {
         "action": _ACTIONS[change.text[0]],
         "section": section,
@@ -59,26 +58,6 @@ def _document(change: Change) -> dict[str, object]:
         "line": change.line or None,
         "needs": [guard.value for guard in change.needs],
     }
-
-
-def _item_of(change: Change) -> tuple[str, Item]:
-    step, row = change.step, change.row
-    match step:
-        case Step.ADD_ACLS | Step.REMOVE_RIGHTS | Step.REMOVE_DENIALS:
-            return "acls", row
-        case Step.DELETE_USERS | Step.SET_USERS:
-            return "users", row.user
-        case Step.QUOTAS:
-            return "quotas", row.entity
-        case Step.CREATE_TOPICS | Step.GROW_TOPICS:
-            return "topics", row.name
-        case Step.CONFIGS:
-            resource, _ = row
-            return "topics" if resource.type is ResourceType.TOPIC else "groups", resource.name
-        case Step.DELETE_TOPICS:
-            return "topics", row
-        case _:
-            assert_never(step)
 
 
 def _print(result: dict[str, object] | Iterable[str]) -> None:

@@ -8,13 +8,16 @@ no rights on those of others. Users, ACLs and quotas are read whole, because the
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import field
 from typing import Final
 
 from raftkafka.client.admin.admin import Admin
+from raftkafka.client.admin.asked_topics import AskedTopics
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.client.admin.refusals import check
 from raftkafka.client.types import TopicPartition
 from raftkafka.model import features
+from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.configs import ConfigSource, DescribedConfig, ResourceType
 from raftkafka.model.api.links import MirrorState
 from raftkafka.model.api.quotas import subject_of
@@ -52,6 +55,7 @@ class State:
     feature_level: int
     brokers: tuple[int, ...] = ()
     held: Mapping[str, str]
+    asked: AskedTopics = field(default_factory=AskedTopics)
 
 
 async def state_of(admin: Admin, scope: Scope) -> State:
@@ -63,8 +67,9 @@ async def state_of(admin: Admin, scope: Scope) -> State:
         topics = [each.name for each in listed if each.type is ResourceType.TOPIC and each.name not in INTERNAL_TOPICS]
         groups = [each.name for each in listed if each.type is ResourceType.GROUP]
         of_groups = await _own_configs(admin, ResourceType.GROUP, scope.among("groups", groups))
+        described, of_topics = await _topics(admin, scope.among("topics", topics))
         contents = Contents(
-            topics=await _topics(admin, scope.among("topics", topics)),
+            topics=of_topics,
             groups={name: Group(configs=configs) for name, configs in of_groups.items() if configs},
             users=await _users(admin),
             acls=await _acls(admin),
@@ -78,7 +83,9 @@ async def state_of(admin: Admin, scope: Scope) -> State:
             raise ApiError(error.code, _RIGHTS if scope == WHOLE_CLUSTER else _RIGHTS_IN_SCOPE) from error
         raise
     brokers = tuple([each.node_id for each in cluster.brokers])
-    return State(contents=contents, feature_level=cluster.feature_level, brokers=brokers, held=held)
+    return State(
+        contents=contents, feature_level=cluster.feature_level, brokers=brokers, held=held, asked=AskedTopics(described)
+    )
 
 
 async def _held(admin: Admin, feature_level: int) -> dict[str, str]:
@@ -96,7 +103,7 @@ async def _held(admin: Admin, feature_level: int) -> dict[str, str]:
     return held
 
 
-async def _topics(admin: Admin, names: Sequence[str]) -> dict[str, Topic]:
+async def _topics(admin: Admin, names: Sequence[str]) -> tuple[list[TopicMetadata], dict[str, Topic]]:
     # A moving partition has additional replicas, and its move may begin or end between two requests.
     moves = await admin.list_partition_reassignments()
     described = [each for part in _parts(names) for each in await admin.describe_topics(part)]
@@ -111,7 +118,7 @@ async def _topics(admin: Admin, names: Sequence[str]) -> dict[str, Topic]:
             replication_factor=len({*move.replicas} - {*move.removing_replicas} if move else first.replica_nodes),
             configs={key: value for key, value in configs[each.name].items() if not belongs_to_a_move(key, value)},
         )
-    return topics
+    return described, topics
 
 
 async def _own_configs(admin: Admin, kind: ResourceType, names: Sequence[str]) -> dict[str, dict[str, str]]:

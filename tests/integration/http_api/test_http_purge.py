@@ -8,7 +8,6 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.client import Admin, ApiError, Producer, TopicPartition
-from raftkafka.console.own_admin import OwnAdmin
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.topics import OFFSETS_TOPIC
 from tests.support.console.http_client import Browser
@@ -70,8 +69,11 @@ async def test_only_the_topic_with_the_given_id_is_purged_or_deleted(shared_clus
 async def test_a_node_with_stale_metadata_does_not_hit_the_newer_topic(shared_cluster):
     browser = await filled(shared_cluster, "newer", "delete")
     older = replace(await shared_cluster.topic("newer"), topic_id=b"o" * 16)
-    async with OwnAdmin(shared_cluster.bootstrap, default_api_timeout_ms=2_000) as admin:
-        for delete in (admin.purge_by_id, admin.delete_by_id):
-            with pytest.raises(ApiError):
-                await delete(older)
+    async with Admin(shared_cluster.bootstrap, default_api_timeout_ms=2_000) as admin:
+        with pytest.raises(ApiError):
+            await admin.delete_records({TopicPartition("newer", 0): -1}, topic=older)
+        with pytest.raises(ApiError):
+            await admin.delete_topics([older])
+        with pytest.raises(ValueError, match="partitions of topic 'newer'"):
+            await admin.delete_records({TopicPartition("other", 0): -1}, topic=older)
     assert await starts(browser, "newer") == [0, 0, 0]

@@ -9,6 +9,7 @@ from functools import partial
 import pytest
 
 from raftkafka.client import Producer
+from tests.support.nodes.security import AUTHORIZER
 from tests.support.rk import rk, rk_on_terminal
 from tests.support.rk_in_process import rk_in_process
 from tests.support.security.forwarded_rights import PROPERTIES
@@ -70,19 +71,72 @@ def test_records_go_only_after_a_yes(shell):
     assert shell.values("t") == []
 
 
-@pytest.mark.parametrize("action", ["delete", "purge"])
-def test_a_yes_does_not_apply_to_a_topic_that_was_created_again_meanwhile(shell, monkeypatch, action):
-    async def agree_late(losses, servers):
-        shell.piped("topic delete t")
-        shell.piped("topic create t -p 1 -r 1")
-        shell.piped("produce t", stdin="new\n")
+def create_again(shell):
+    shell.piped("topic delete t")
+    shell.piped("topic create t -p 2 -r 1")
+    shell.piped("produce t", stdin="new\n")
 
-    monkeypatch.setattr("raftkafka.cli.questions.will_ask", lambda **_: True)
-    monkeypatch.setattr("raftkafka.cli.questions.ask_to_delete", agree_late)
-    done = rk_in_process("topic", action, "t", "--bootstrap-server", shell.servers)
+
+def answer_after(monkeypatch, meanwhile):
+    async def agree_late(losses, servers):
+        meanwhile()
+
+    for module in ("questions", "commands.apply", "commands.config.command"):
+        monkeypatch.setattr(f"raftkafka.cli.{module}.will_ask", lambda **_: True)
+    for module in ("questions", "commands.apply"):
+        monkeypatch.setattr(f"raftkafka.cli.{module}.ask_to_delete", agree_late)
+
+
+@pytest.fixture
+def files(tmp_path, monkeypatch):
+    (tmp_path / "none.yaml").write_text("topics: {}\nversion: 1\n")
+    (tmp_path / "short.yaml").write_text("topics: {t: {configs: {retention.ms: 1h}}}\nversion: 1\n")
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.mark.usefixtures("files")
+@pytest.mark.parametrize(
+    "line",
+    [
+        "topic delete t",
+        "topic purge t",
+        "config set retention.ms=1h --topic t",
+        "apply none.yaml --allow-topic-deletion",
+        "apply short.yaml --allow-shorter-retention",
+    ],
+)
+def test_a_yes_does_not_apply_to_a_topic_that_was_created_again_meanwhile(shell, monkeypatch, line):
+    answer_after(monkeypatch, lambda: create_again(shell))
+    done = rk_in_process(*line.split(), "--bootstrap-server", shell.servers)
     assert done.code == 1
     assert "created again after the question" in done.err
     assert shell.values("t") == ["new"]
+    assert "retention.ms" not in shell.piped("export")
+
+
+@pytest.mark.usefixtures("files")
+@pytest.mark.parametrize("line", ["topic delete t", "topic purge t", "apply none.yaml --allow-topic-deletion"])
+def test_the_broker_spares_a_new_topic_that_the_command_has_not_seen(shell, monkeypatch, line):
+    async def see_nothing(*_):
+        pass
+
+    answer_after(monkeypatch, lambda: create_again(shell))
+    monkeypatch.setattr("raftkafka.client.admin.asked_topics.AskedTopics.check_same", see_nothing)
+    done = rk_in_process(*line.split(), "--bootstrap-server", shell.servers, "--timeout-ms", "8000")
+    assert (done.code, "UNKNOWN_TOPIC_ID" in done.err) == (1, True), done.err
+    assert shell.values("t") == ["new"]
+
+
+def test_a_yes_does_not_apply_to_an_acl_that_was_added_meanwhile(new_cluster, monkeypatch):
+    cluster = new_cluster(1, {"authorizer.class.name": AUTHORIZER, "super.users": "User:ANONYMOUS"})
+    cluster.start()
+    asyncio.run(cluster.ready())
+    shell = Shell(cluster)
+    shell.piped("acl allow read --user ann --topic a")
+    answer_after(monkeypatch, lambda: shell.piped("acl allow read --user ann --topic b"))
+    done = rk_in_process("acl", "remove", "--user", "ann", "--bootstrap-server", shell.servers)
+    assert (done.code, "added after the question: User:ann may read topic b" in done.err) == (1, True), done.err
+    assert shell.piped("export").count("User:ann") == 2
 
 
 def test_a_dry_run_deletes_nothing_and_foresees_refusals(shell):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
@@ -121,11 +120,14 @@ def set_(
     On a terminal, the command asks before a change that deletes records sooner, such as a shorter retention.
     """
     from raftkafka.cli.commands.config.target import target_of
+    from raftkafka.settings.files.hiding import HIDDEN
+    from raftkafka.settings.security_keys import is_secret
 
     wanted = target_of(**target, needed=True)
     assert wanted is not None
     changed = wanted.settings(pairs)
-    _alter(wanted, pairs, changed, validate_only, bootstrap_server, timeout_ms, json, server_properties, word="Set")
+    shown = [f"{key}={HIDDEN}" if is_secret(key := each.partition("=")[0]) else each for each in pairs]
+    _alter(wanted, shown, changed, validate_only, bootstrap_server, timeout_ms, json, server_properties, word="Set")
     for remark in wanted.remarks(changed):
         say(remark)
 
@@ -175,20 +177,27 @@ def _alter(
     *,
     word: str,
 ) -> None:
+    from raftkafka.client.admin.asked_topics import AskedTopics
+    from raftkafka.client.admin.config_losses import may_delete, of_changes
+    from raftkafka.model.api.configs import ResourceType
+
+    asked = AskedTopics()
+
+    async def look(admin: Admin) -> Sequence[str]:
+        if wanted.resource.type is ResourceType.TOPIC:
+            await asked.note(admin, [wanted.resource.name])
+        return await of_changes(admin, resource=wanted.resource, changes=changes)
 
     async def change(admin: Admin) -> None:
+        await asked.check_same(admin)
         if wanted.is_client:
             await admin.alter_client_quotas([wanted.alteration(changes)], validate_only=validate_only)
         else:
             await admin.alter_configs({wanted.resource: list(changes)}, validate_only=validate_only)
             await warn_of_late_uploads(admin, wanted.resource, changes)
 
-    if will_ask() and not validate_only:
-        from raftkafka.client.admin.config_losses import may_delete, of_changes
-
-        if not wanted.is_client and may_delete(wanted.resource, changes):
-            losses = partial(of_changes, resource=wanted.resource, changes=changes)
-            confirm_deletion(losses, bootstrap_server, timeout_ms, server_properties)
+    if will_ask() and not validate_only and not wanted.is_client and may_delete(wanted.resource, changes):
+        confirm_deletion(look, bootstrap_server, timeout_ms, server_properties)
     with_admin(bootstrap_server, timeout_ms, change, server_properties)
     if json:
         as_json({**wanted.named, "altered": list(names), "validated_only": validate_only})

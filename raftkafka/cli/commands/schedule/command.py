@@ -99,10 +99,19 @@ def cancel(topic: str, partition: int, offset: int, bootstrap_server: str, timeo
     TOPIC is a schedule, or a target that has one schedule. The record's producer was told its partition and offset, and
     rk schedule describe shows them.
     """
+    from raftkafka.client.admin.asked_topics import AskedTopics
     from raftkafka.client.admin.schedule_reports import find_schedules
     from raftkafka.client.types import TopicPartition
 
+    asked = AskedTopics()
+
+    async def look(admin: Admin) -> list[str]:
+        await asked.note(admin, await find_schedules(admin, topic))
+        waiting = f"the record for {topic} that waits at offset {offset} of partition {partition}"
+        return [f"{waiting}; it will never be delivered"]
+
     async def ask(admin: Admin) -> TopicPartition:
+        await asked.check_same(admin)
         names = list(await find_schedules(admin, topic))
         if not names:
             raise await _why_none(admin, topic)
@@ -115,8 +124,7 @@ def cancel(topic: str, partition: int, offset: int, bootstrap_server: str, timeo
         await admin.cancel_scheduled(place, offset)
         return place
 
-    loss = f"the record for {topic} that waits at offset {offset} of partition {partition}; it will never be delivered"
-    confirm_deletion([loss], bootstrap_server, timeout_ms)
+    confirm_deletion(look, bootstrap_server, timeout_ms)
     place = with_admin(bootstrap_server, timeout_ms, ask)
     if json:
         as_json({"cancelled": {**place._asdict(), "offset": offset}})

@@ -27,8 +27,9 @@ _DRY_RUN: Final = click.option("--dry-run", is_flag=True, help="Only show what w
 def delete(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Delete topics with all their records."""
     from raftkafka.cli.commands.topic import losses
+    from raftkafka.client.admin.asked_topics import AskedTopics
 
-    asked = losses.AskedTopics()
+    asked = AskedTopics()
 
     async def look(admin: Admin) -> list[str]:
         await asked.note(admin, topics)
@@ -36,7 +37,7 @@ def delete(topics: Sequence[str], bootstrap_server: str, timeout_ms: int, json: 
 
     async def delete_them(admin: Admin) -> None:
         await asked.check_same(admin)
-        await admin.delete_topics(list(topics))
+        await admin.delete_topics([asked.described.get(name, name) for name in topics])
 
     confirm_deletion(look, bootstrap_server, timeout_ms)
     with_admin(bootstrap_server, timeout_ms, delete_them)
@@ -84,6 +85,7 @@ def _delete_records(
     *, name: str, partition: int | None, before: int, dry_run: bool, bootstrap_server: str, timeout_ms: int, json: bool
 ) -> None:
     from raftkafka.cli.commands.topic import losses
+    from raftkafka.client.admin.asked_topics import AskedTopics
     from raftkafka.client.types import TopicPartition
     from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -92,7 +94,7 @@ def _delete_records(
         _show_dry_run(name, cuts, json=json)
         return
 
-    asked = losses.AskedTopics()
+    asked = AskedTopics()
 
     async def look(admin: Admin) -> list[str]:
         await asked.note(admin, [name])
@@ -106,7 +108,7 @@ def _delete_records(
             (described,) = await admin.describe_topics([name])
             wanted = [TopicPartition(name, int(each.partition)) for each in described.partitions]
         try:
-            return await admin.delete_records(dict.fromkeys(wanted, before))
+            return await admin.delete_records(dict.fromkeys(wanted, before), topic=asked.described.get(name))
         except ApiError as error:
             if error.code is not ErrorCode.REQUEST_TIMED_OUT or len(wanted) == 1:
                 raise

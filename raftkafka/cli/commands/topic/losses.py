@@ -15,7 +15,6 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import TopicId
 from raftkafka.terminal.output import counted, no_partition
 
 ALL_RECORDS: Final = -1
@@ -33,23 +32,6 @@ class Cut(NamedTuple):
     def records(self) -> int | None:
         """An upper bound, which also counts transaction markers and the gaps of compaction."""
         return None if self.start is None or self.new_start is None else self.new_start - self.start
-
-
-class AskedTopics:
-    """The topics that a question is about. Another client may create them again while the user reads it."""
-
-    def __init__(self) -> None:
-        self._ids: dict[str, TopicId] = {}
-
-    async def note(self, admin: Admin, names: Sequence[str]) -> None:
-        self._ids = {each.name: each.topic_id for each in await admin.known_topics(names)}
-
-    async def check_same(self, admin: Admin) -> None:
-        """Raises ApiError if a noted topic has another id now. Without a question, it sends no request."""
-        for each in await admin.known_topics(self._ids) if self._ids else ():
-            if each.topic_id != self._ids[each.name]:
-                message = f"topic {each.name} was deleted and created again after the question: nothing was deleted"
-                raise ApiError(ErrorCode.INCONSISTENT_TOPIC_ID, message)
 
 
 async def of_topics(admin: Admin, names: Sequence[str]) -> list[str]:

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import field
 from enum import Enum, IntEnum, auto
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, assert_never
 
+from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.frozen import frozen, mutable
 from raftkafka.operations.cluster_file.contents import Mistake
 from raftkafka.operations.cluster_file.scope import WHOLE_CLUSTER, Item, Scope
@@ -71,6 +72,27 @@ class Change:
     needs: Mapping[Guard, str] = field(default_factory=dict)
     size: int = 1
     delay: Delay = Delay.NONE
+
+    @property
+    def item(self) -> tuple[str, Item]:
+        """The section of the file, and the key in it."""
+        step, row = self.step, self.row
+        match step:
+            case Step.ADD_ACLS | Step.REMOVE_RIGHTS | Step.REMOVE_DENIALS:
+                return "acls", row
+            case Step.DELETE_USERS | Step.SET_USERS:
+                return "users", row.user
+            case Step.QUOTAS:
+                return "quotas", row.entity
+            case Step.CREATE_TOPICS | Step.GROW_TOPICS:
+                return "topics", row.name
+            case Step.CONFIGS:
+                resource, _ = row
+                return "topics" if resource.type is ResourceType.TOPIC else "groups", resource.name
+            case Step.DELETE_TOPICS:
+                return "topics", row
+            case _:
+                assert_never(step)
 
 
 @mutable
