@@ -41,3 +41,7 @@ class Logins(Protocol):
     def begin(self, mechanism: str) -> Login:
         """`mechanism` is one of `mechanisms`."""
         ...
+
+    def is_deleted(self, user: str, mechanism: str) -> bool:
+        """Whether a user that has logged in with a password has none left."""
+        ...

@@ -56,6 +56,11 @@ class ClientLogins:
             return TokenLogin(self.check_token)
         return ScramLogin(SCRAM_MECHANISMS[mechanism], self.passwords)
 
+    def is_deleted(self, user: str, mechanism: str) -> bool:
+        if mechanism == PLAIN:
+            return not self.passwords.has_password(user)
+        return mechanism in SCRAM_MECHANISMS and not self.passwords.is_stored(user)
+
 
 class ScramLogin:
     def __init__(self, mechanism: ScramMechanism, passwords: Passwords) -> None:

@@ -73,6 +73,12 @@ class Passwords:
         """Whether no password can succeed now, so that an attempt tells a guesser nothing."""
         return not self._fixed and self._freshness() is Freshness.NOT_LOADED
 
+    def is_stored(self, user: str) -> bool:
+        return any(CredentialKey(user, each) in self._store.image.credentials for each in ScramMechanism)
+
+    def has_password(self, user: str) -> bool:
+        return user in self._fixed or self.is_stored(user)
+
     def credential(self, user: str, mechanism: ScramMechanism) -> ScramCredential:
         """The user's credential, or a decoy that no password fits. Raises LoginUndecidedError."""
         if self._freshness() is Freshness.NOT_LOADED:

@@ -28,6 +28,9 @@ class ZooKeeperGuard:
     async def is_password(self, user: str, password: str) -> bool:
         return await self._passwords.is_right(user, password)
 
+    def has_password(self, user: str) -> bool:
+        return self._passwords.has_password(user)
+
     def may(self, user: str, host: str, *, change: bool) -> bool:
         return self._check(user, host, AclOperation.ALTER if change else AclOperation.DESCRIBE)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from typing import Final
 
 from raftkafka.broker.access.audit import Refusals
@@ -125,6 +125,11 @@ class BrokerServer:
     def close_excess(self) -> None:
         """Apply the limits to the clients that connected before the node had read its stored limits."""
         self._admission.close_excess(lambda address: self._arrivals is not None and self._arrivals.is_barred(address))
+
+    def end_deleted_logins(self, users: Container[str]) -> None:
+        """Close the connections of those among these users that are deleted."""
+        for connection in self._socket:
+            connection.end_deleted_login(users)
 
     @property
     def port(self) -> int:

@@ -416,6 +416,8 @@ class ZooKeeperConnection(asyncio.BufferedProtocol):
         guard = self._shared.guard
         if guard is None or isinstance(request, _FREE):
             return True
+        if self._login.user is not None and not guard.has_password(self._login.user):
+            self._login.fail("its user was deleted")
         return self._login.serves(self._loop.time()) and guard.may(self.user, self.host, change=change)
 
     async def _log_in(self, guard: Guard, slot: _Slot, request: Auth) -> None:

@@ -62,7 +62,7 @@ def list_(server_properties: str | None, bootstrap_server: str, timeout_ms: int,
 @bootstrap_option
 @timeout_option
 def delete(name: str, server_properties: str | None, bootstrap_server: str, timeout_ms: int) -> None:
-    """Delete a user's password. Existing connections stay open."""
+    """Delete a user's password, and close the user's connections."""
     confirm_deletion([f"user {name} with its password"], bootstrap_server, timeout_ms, server_properties)
     with_admin(bootstrap_server, timeout_ms, lambda admin: admin.delete_user(name), server_properties)
     line(f"user {name} is deleted")

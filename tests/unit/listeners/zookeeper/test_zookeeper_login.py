@@ -16,6 +16,10 @@ from raftkafka.model.zookeeper.requests import Auth, Done, Sync, SyncResult
 class Guard:
     def __init__(self):
         self.asked_for = []
+        self.deleted = set()
+
+    def has_password(self, user):
+        return user not in self.deleted
 
     async def is_password(self, user, password):
         if user == "early":
@@ -36,6 +40,16 @@ async def test_requests_behind_a_login_wait_for_it_and_the_login_may_be_repeated
     client.send(Sync(path="/"), ALICE, Sync(path="/"), ALICE, Sync(path="/"))
     assert await client.answers(5) == [SyncResult(path="/"), Done()] * 2 + [SyncResult(path="/")]
     assert guard.asked_for == ["ANONYMOUS", "alice", "alice"]
+
+
+async def test_a_session_ends_with_its_user(port):
+    await port.start(guard=(guard := Guard()))
+    client = await port.connect()
+    client.send(ALICE, Sync(path="/"))
+    assert await client.answers(2) == [Done(), SyncResult(path="/")]
+    guard.deleted.add("alice")
+    client.send(Sync(path="/"))
+    assert await client.answers(1) == [ErrorResult(code=ZkErrorCode.NOAUTH)]
 
 
 async def test_an_undecided_login_loses_its_connection_without_a_verdict(port, service):
