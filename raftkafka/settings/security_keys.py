@@ -125,7 +125,7 @@ _TABLE: Final = (
         ("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", "100", "first delay after a failed attempt to fetch the keys"),
         ("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", "10000", "limit of that delay, which doubles"),
         ("sasl.oauthbearer.expected.audience! sasl.oauthbearer.expected.issuer!", "", "required claim values"),
-        ("sasl.oauthbearer.allow.unverified.audience sasl.oauthbearer.allow.unverified.issuer", "", "without an expected value, `true` accepts any and `false` stops the start; unset accepts any, with a warning"),
+        ("sasl.oauthbearer.allow.unverified.audience sasl.oauthbearer.allow.unverified.issuer", "", "without an expected value, `true` accepts any and `false` stops the start; unset is `false` for the audience, and `true` with a warning for the issuer"),
         ("sasl.oauthbearer.clock.skew.seconds!", "30", "allowed clock difference between issuer and broker"),
         ("sasl.oauthbearer.scope.claim.name", "scope", "claim that holds the scopes"),
         ("sasl.oauthbearer.sub.claim.name!", "sub", "claim that holds the user"),

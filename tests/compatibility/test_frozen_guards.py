@@ -20,7 +20,10 @@ RELEASE_0_2_0, RELEASE_0_3_0 = "461d662", "aa6e1b9"
 OWN = "listener.name.outside."
 REQUIRED = "ssl.client.auth=required"
 MUTUAL = f"{OWN}{REQUIRED}\nauthorizer.class.name={AUTHORIZER}\n"
-TOKENS = "sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=file:/keys\n"
+TOKENS = (
+    "sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=file:/keys\n"
+    "sasl.oauthbearer.allow.unverified.audience=true\n"
+)
 OWN_TOKENS = f"{TOKENS}{OWN}oauthbearer.sasl.oauthbearer."
 
 

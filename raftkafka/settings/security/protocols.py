@@ -115,11 +115,11 @@ class ListenerSecurity:
             if expected or is_waived or lookup.has_failed:
                 continue
             remedy = f"set {_OAUTH}.expected.{claim}, or {waiver}=true"
-            if is_waived is None:
-                # Kafka refuses to start here, but earlier releases of raftkafka did not.
+            if is_waived is None and claim == "issuer":
+                # Only the holder of the keys can sign, whereas it signs tokens for other audiences as a matter of course.
                 self._keys.warning(name, f"{lookup.listener} accepts tokens of any {claim}; {remedy}")
             else:
-                strict = lookup.name(waiver, OAUTHBEARER)
+                strict = name if is_waived is None else lookup.name(waiver, OAUTHBEARER)
                 self._keys.error(strict, f"{strict}: {lookup.listener} has no {claim} to verify; {remedy}")
         return oauth
 

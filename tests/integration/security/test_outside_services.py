@@ -179,6 +179,7 @@ def broker(tmp_path_factory):
         "listeners": f"SASL_PLAINTEXT://{cluster.bootstrap}",
         "sasl.enabled.mechanisms": "OAUTHBEARER",
         "sasl.oauthbearer.jwks.endpoint.url": (directory / "keys.json").as_uri(),
+        "sasl.oauthbearer.expected.audience": "kafka",
     }
     cluster.configure(1, tokens)
     try:

@@ -229,9 +229,17 @@ def test_mapping_rules_are_checked_with_their_line():
         assert f"{name}: " in finding.text
 
 
-def test_a_token_check_without_an_audience_starts_with_a_warning():
-    (note,) = load(text_of(LISTENERS | {"sasl.oauthbearer.expected.audience": ""}), source="s").notes
-    assert "CLIENT accepts tokens of any audience" in note
+def test_a_token_check_needs_an_audience_or_a_waiver():
+    settings = LISTENERS | {"sasl.oauthbearer.expected.audience": ""}
+    (finding,) = lint_files([("s", text_of(settings).encode())])
+    assert finding.level is Level.ERROR
+    assert "CLIENT has no audience to verify; set sasl.oauthbearer.expected.audience" in finding.text
+    assert not load(text_of(settings | {"sasl.oauthbearer.allow.unverified.audience": "true"}), source="s").notes
+
+
+def test_a_token_check_without_an_issuer_starts_with_a_warning():
+    (note,) = load(text_of(LISTENERS | {"sasl.oauthbearer.expected.issuer": ""}), source="s").notes
+    assert "CLIENT accepts tokens of any issuer" in note
 
 
 FROM_VARIABLES = LISTENERS | {
