@@ -9,6 +9,7 @@ and rules: Kafka 2.4 `AdminZkClient`, `KafkaController`.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from typing import Final
 
 from raftkafka.metadata import commands, reassignment
@@ -31,6 +32,7 @@ from raftkafka.model.api.reassignments import AlterPartitionReassignments, Reass
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId, PartitionIndex, TopicId
+from raftkafka.model.rights import SCRAM_MECHANISMS
 from raftkafka.model.takeover import COMMAND as TAKEOVER_COMMAND
 from raftkafka.model.takeover import CONFIG as TAKEOVER_CONFIG
 from raftkafka.model.topics import why_illegal
@@ -46,6 +48,7 @@ REASSIGN: Final = "/admin/reassign_partitions"
 ELECT: Final = "/admin/preferred_replica_election"
 DELETE_TOPICS: Final = "/admin/delete_topics"
 _KAFKAS: Final = ("/admin/", "/brokers/", "/config/", "/controller/", "/controller_epoch/", "/cluster/")
+_ACLS: Final = ("/kafka-acl/", "/kafka-acl-extended/")
 
 
 @frozen
@@ -109,6 +112,8 @@ def _meaning(image: Image, operation: SingleOp, rules: Rules, who: tuple[Identit
     directory, name = paths.parent(path), paths.name(path)
     if isinstance(operation, SetAcl | Check):
         return _look(image, operation, who)
+    if (path + "/").startswith(_ACLS) and not isinstance(operation, Delete):
+        raise ZkError(ZkErrorCode.NOAUTH, "an ACL in a znode would have no effect: use --bootstrap-server")
     if directory == view.TOPICS:
         return _topic(image, operation, name, rules, who)
     own = ("/brokers/ids/", "/brokers/topics/", "/cluster/", "/latest_producer_id_block")
@@ -261,7 +266,7 @@ def _broker_configs(
 
 
 def _quotas(image: Image, operation: Create | Delete | SetData) -> _Meaning | None:
-    """Rates in these nodes become the entity's quotas. Other content, such as credentials, is only stored."""
+    """Rates in these nodes become the entity's quotas. Other content is only stored, and a new password is refused."""
     entity = _entity(operation.path)
     if entity is None:
         return None
@@ -271,6 +276,7 @@ def _quotas(image: Image, operation: Create | Delete | SetData) -> _Meaning | No
             return None
     else:
         configs = formats.parsed_configs(operation.data)
+        _check_no_new_credential(image, operation.path, configs)
         wanted = {key: _rate(key, value) for key, value in configs.items() if key in keys_at(image.feature_level)}
     before = image.client_quotas.get(entity, {})
     changes: dict[str, float | None] = {key: None for key in before if key not in wanted}
@@ -281,6 +287,15 @@ def _quotas(image: Image, operation: Create | Delete | SetData) -> _Meaning | No
     return _Meaning(
         effects=(commands.AlterClientQuotas(user=entity.user, client_id=entity.client_id, quotas=changes),), stored=True
     )
+
+
+def _check_no_new_credential(image: Image, path: str, configs: Mapping[str, str]) -> None:
+    """A tool writes the whole node, so it may repeat a credential that is stored there."""
+    node, stored = image.znodes.get(path), {}
+    with suppress(ZkError):
+        stored = {} if node is None else formats.parsed_configs(node.data)
+    if any(key in configs and configs[key] != stored.get(key) for key in SCRAM_MECHANISMS):
+        raise ZkError(ZkErrorCode.NOAUTH, "a password in a znode would have no effect: use --bootstrap-server")
 
 
 def _entity(path: str) -> QuotaEntity | None:

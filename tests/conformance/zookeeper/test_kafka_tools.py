@@ -106,11 +106,8 @@ async def test_configs_and_quotas_are_set_and_shown(cluster: Cluster, tool: Tool
         tool(*client, "--alter", "--add-config", "producer_byte_rate=1024")
         assert "producer_byte_rate=1024" in tool(*client, "--describe")
         user = (*configs, "--entity-type", "users", "--entity-name", "alice")
-        secret = "SCRAM-SHA-256=[iterations=4096,password=secret],consumer_byte_rate=2048"
-        tool(*user, "--alter", "--add-config", secret)
-        shown = tool(*user, "--describe")
-        assert "SCRAM-SHA-256=salt=" in shown
-        assert "consumer_byte_rate=2048" in shown
+        tool(*user, "--alter", "--add-config", "consumer_byte_rate=2048")
+        assert "consumer_byte_rate=2048" in tool(*user, "--describe")
 
     await asyncio.to_thread(use)
 

@@ -223,12 +223,11 @@ def test_configs_of_brokers(tool):
 
 def test_quotas_and_what_stands_beside_them(tool):
     entity = QuotaEntity("ann b", None)
-    both = text(version=1, config={"producer_byte_rate": "1024", "SCRAM-SHA-256": "salt=x"})
+    both = text(version=1, config={"producer_byte_rate": "1024", "owner": "shop"})
     assert isinstance(tool.ask(new("/config/users/ann%20b", both)), CreateResult)
     assert tool.image.client_quotas == {entity: {"producer_byte_rate": 1024.0}}
     assert (tool.data("/config/users/ann%20b"), tool.stat("/config/users/ann%20b").version) == (json.loads(both), 0)
-    scram = text(version=1, config={"SCRAM-SHA-256": "salt=x"})
-    result = tool.ask(SetData(path="/config/users/ann%20b", data=scram))
+    result = tool.ask(SetData(path="/config/users/ann%20b", data=text(version=1, config={"owner": "shop"})))
     assert tool.image.client_quotas == {}
     assert isinstance(result, SetDataResult)
     tool.ask(new("/config/users/ann%20b/clients", None))
@@ -239,6 +238,21 @@ def test_quotas_and_what_stands_beside_them(tool):
     tool.ask(new("/config/clients/app", text(version=1, config={"consumer_byte_rate": "9"})))
     assert tool.refusal(new("/config/clients/app", text(version=1, config={}))) is CODE.NODEEXISTS
     assert tool.image.client_quotas == {QuotaEntity(None, "app"): {"consumer_byte_rate": 9.0}}
+
+
+@pytest.mark.parametrize("path", ["/kafka-acl", "/kafka-acl-extended"])
+def test_acls_are_refused_because_they_would_have_no_effect(tool, path):
+    assert tool.refusal(new(path, None)) is CODE.NOAUTH
+    assert isinstance(tool.ask(new(f"{path}-of-my-own", None)), CreateResult)
+
+
+def test_a_new_password_is_refused_and_one_of_an_earlier_release_may_be_repeated(tool, cluster):
+    path, stored = "/config/users/ann", {"SCRAM-SHA-256": "salt=x"}
+    assert tool.refusal(new(path, text(version=1, config=stored))) is CODE.NOAUTH
+    cluster.apply(ChangeZnodes(operation=new(path, text(version=1, config=stored))))
+    assert tool.refusal(SetData(path=path, data=text(version=1, config={"SCRAM-SHA-256": "salt=y"}))) is CODE.NOAUTH
+    tool.ask(SetData(path=path, data=text(version=1, config=stored | {"producer_byte_rate": "1"})))
+    assert tool.image.client_quotas == {QuotaEntity("ann", None): {"producer_byte_rate": 1.0}}
 
 
 def test_a_topic_is_deleted_by_a_node_that_goes_when_it_is_done(tool):
