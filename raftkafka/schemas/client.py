@@ -13,7 +13,12 @@ from raftkafka.schemas.errors import Code, InvalidSchemaError, RegistryError
 from raftkafka.schemas.limits import IMPORTS_MAX, SOURCE_MAX_CHARS
 from raftkafka.schemas.parser import Source
 
-_FOUND: Final = {"schema!": str, "schemaType": str, "id": int, "references": SCHEMA["references"]}
+_FOUND: Final = {
+    "schema!": str,
+    "schemaType": str,
+    "id": int,
+    **{key: SCHEMA[key] for key in ("references", "ruleSet")},
+}
 
 Transport = Callable[[str, str, bytes], Awaitable[tuple[int, bytes]]]
 """Takes a method, a target and a body, and returns a status and a body. `Admin.ask_registry` is one."""
@@ -42,6 +47,11 @@ class RegistryClient:
 
     async def source(self, target: str) -> tuple[int, Source]:
         """The id of the schema at `target`, which ends in `?` or `&`, and the schema with its references. Raises like `call`."""
+        document, source = await self.document_and_source(target)
+        return document.get("id", 0), source
+
+    async def document_and_source(self, target: str) -> tuple[Json, Source]:
+        """As `source`, with the schema's document in place of its id."""
         seen: set[tuple[str, str, int]] = set()
         imports: list[tuple[str, str]] = []
         size = 0
@@ -68,7 +78,7 @@ class RegistryClient:
 
         root = await visit(target)
         source = Source(type=root.get("schemaType", "AVRO"), text=root["schema"], imports=tuple(imports))
-        return root.get("id", 0), source
+        return root, source
 
 
 def refusal_in(status: int, content: bytes) -> RegistryError | None:

@@ -7,7 +7,8 @@ from typing import Protocol
 from urllib.parse import quote
 
 from raftkafka.schemas.client import RegistryClient
-from raftkafka.schemas.errors import RegistryError
+from raftkafka.schemas.documents import Json
+from raftkafka.schemas.errors import Code, RegistryError
 from raftkafka.schemas.naming import with_message
 from raftkafka.schemas.parser import Source
 from raftkafka.schemas.sandbox import Sandbox
@@ -29,7 +30,11 @@ async def encoder_of(
     registry: RegistryClient, sandbox: Sandbox, subject: str, version: int | None = None, message: str | None = None
 ) -> Encoder:
     """The defaults are the latest version, and the first message of a Protobuf schema. Raises like `RegistryClient.call`."""
-    number, source = await registry.source(f"/subjects/{quote(subject, '')}/versions/{version or 'latest'}?")
+    found, source = await registry.document_and_source(
+        f"/subjects/{quote(subject, '')}/versions/{version or 'latest'}?"
+    )
+    _check_no_transform(subject, found.get("ruleSet", {}))
+    number: int = found.get("id", 0)
     await sandbox.run("records:write", (source, message), [])  # an unusable schema fails once, not for each record
     messages: dict[int, str | None] = {number: None}
     """The message for the records of each schema id. None stands for the default."""
@@ -49,6 +54,17 @@ async def encoder_of(
         return [each if isinstance(each, str) else number.to_bytes(5) + each async for each in results]
 
     return encode
+
+
+def _check_no_transform(subject: str, rule_set: Json) -> None:
+    """No rule runs here, so a field that the contract encrypts or masks would be written in the clear."""
+    for rule in [*rule_set.get("domainRules", ()), *rule_set.get("encodingRules", ())]:
+        if rule.get("kind") != "CONDITION" and rule.get("mode") != "READ" and not rule.get("disabled"):
+            raise RegistryError(
+                Code.NOT_PERMITTED,
+                f"The rule {rule.get('name')!r} of {subject} changes each record that is written, as by encrypting it. "
+                "Write with a serializer that runs the rules",
+            )
 
 
 async def _only_message(

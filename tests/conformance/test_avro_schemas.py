@@ -118,7 +118,9 @@ def outcome(writer_text, reader_text, answer):
             return f"{schema.text(normalize=False)} is not {text}"
     if writer.meaning() == reader.meaning() and json.loads(printed[0]) != json.loads(printed[1]):
         return f"only Java tells {printed[0]} from {printed[1]}"
-    ours = "INCOMPATIBLE" if reader.problems_reading(writer) else "COMPATIBLE"
+    # Java does not compare logical types.
+    problems = [each for each in reader.problems_reading(writer) if each.type != "LOGICAL_TYPE_CHANGED"]
+    ours = "INCOMPATIBLE" if problems else "COMPATIBLE"
     return ours if ours == verdict else f"Java calls {printed[0]} to {printed[1]} {verdict}"
 
 

@@ -20,6 +20,7 @@ from raftkafka.schemas.errors import InvalidSchemaError
 from raftkafka.schemas.formats import Imports, Parsed, Problem
 from raftkafka.schemas.formats.avro_meaning import check_repetitions, meaning
 from raftkafka.schemas.formats.avro_types import CONTAINERS, RECORDS, EarlierTypes, Types, full_name
+from raftkafka.schemas.formats.avro_units import changed_units
 
 _NO_NAMESPACE: Final = "__none__"
 """The library cannot refer to a type without a namespace from inside a namespace."""
@@ -151,12 +152,12 @@ class ParsedSchema(Parsed):
             path = ", ".join(sorted({path for each in own for path in each.paths} - {"/"})) or "/"
             detail = "; ".join(sorted({detail for each in own for detail in each.details}))
             problems.append(Problem(kind.name.upper(), path, detail.replace(f"{_NO_NAMESPACE}.", "")))
-        return problems
+        return [*problems, *changed_units(self._types, self._root, writer._types, writer._root)]
 
     def _for_library(self, node: Any, defined: set[str]) -> Any:
         """The type with full names and aliases, and without logical types.
 
-        Logical types do not affect compatibility, and the library warns about unknown ones, which fails strict test suites.
+        The library does not compare logical types, and warns about unknown ones, which fails strict test suites.
         """
         if isinstance(node, list):
             return [self._for_library(each, defined) for each in node]

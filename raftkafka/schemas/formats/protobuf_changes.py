@@ -108,9 +108,11 @@ class Comparison:
             yield Problem("FIELD_KIND_CHANGED", path, detail)
         elif kind == "scalar":
             labelled = self._writer.has_label(writer) and self._reader.has_label(reader)
+            # Repeated numbers are packed, and a reader of one number skips them all.
+            drops_values = writer.label == Field.LABEL_REPEATED
             if not any({writer.type, reader.type} <= each for each in _INTERCHANGEABLE):
                 yield Problem("FIELD_SCALAR_KIND_CHANGED", path, detail)
-            elif labelled and writer.label != reader.label and reader.type not in _TEXT:
+            elif (labelled or drops_values) and writer.label != reader.label and reader.type not in _TEXT:
                 yield Problem("FIELD_NUMERIC_LABEL_CHANGED", path, reader.name)
         else:
             name, written = self._writer.types[writer.type_name]

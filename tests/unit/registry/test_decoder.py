@@ -419,3 +419,26 @@ async def test_the_cache_forgets_beyond_its_size(tools: Tools, monkeypatch: pyte
     for value, count in ((first, 1), (first, 1), (second, 2), (first, 3)):
         await decoder.decode(tools.topic, [Record(0, 0, None, value, ())])
         assert len(tools.asked) == count
+
+
+@pytest.mark.parametrize(
+    ("phase", "changes", "is_refused"),
+    [
+        ("domainRules", {}, True),
+        ("encodingRules", {"mode": "WRITE"}, True),
+        ("domainRules", {"mode": "READ"}, False),
+        ("domainRules", {"disabled": True}, False),
+        ("domainRules", {"kind": "CONDITION"}, False),
+    ],
+)
+async def test_nothing_is_encoded_that_a_rule_would_encrypt(
+    tools: Tools, phase: str, changes: dict[str, object], is_refused: bool
+) -> None:
+    rule = {"name": "hide", "kind": "TRANSFORM", "mode": "WRITEREAD", "type": "ENCRYPT", "tags": ["PII"]} | changes
+    schema = {"schema": '"string"', "ruleSet": {phase: [rule]}}
+    await tools.registry.call("POST", f"/subjects/{tools.topic}-value/versions", schema)
+    if is_refused:
+        with pytest.raises(RegistryError, match="The rule 'hide' of"):
+            await tools.write('"4111 1111"')
+    else:
+        assert (await tools.write('"4111 1111"'))[0].endswith(b"4111 1111")

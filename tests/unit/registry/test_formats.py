@@ -30,6 +30,8 @@ A = {"name": "a", "type": "int"}
 NEXT = {"name": "next", "type": ["null", "R"]}
 ENUM = {"type": "enum", "name": "E", "symbols": ["A", "B"]}
 FIXED = {"type": "fixed", "name": "F", "size": 1}
+CENTS = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
+MILLIS, MICROS = ({"type": "long", "logicalType": f"timestamp-{unit}"} for unit in ("millis", "micros"))
 
 
 @pytest.mark.parametrize(
@@ -48,6 +50,20 @@ FIXED = {"type": "fixed", "name": "F", "size": 1}
         ("int", ["null", "long"], ""),
         (["null", "int"], ["int"], "MISSING_UNION_BRANCH"),
         ("long", {"type": "long", "logicalType": "unknown"}, ""),
+        ("long", MILLIS, ""),
+        (MILLIS, "long", ""),
+        (CENTS, CENTS | {"precision": 12}, ""),
+        (CENTS, CENTS | {"scale": 4}, "LOGICAL_TYPE_CHANGED"),
+        (CENTS | FIXED, CENTS | FIXED | {"scale": 1}, "LOGICAL_TYPE_CHANGED"),
+        (MILLIS, ["null", MICROS], "LOGICAL_TYPE_CHANGED"),
+        ({"type": "int", "logicalType": "date"}, MILLIS, "LOGICAL_TYPE_CHANGED"),
+        ({"type": "map", "values": MILLIS}, {"type": "map", "values": MICROS}, "LOGICAL_TYPE_CHANGED"),
+        (record(A | {"type": MILLIS}), record({"name": "b", "type": MICROS, "default": 0}), ""),
+        (
+            record(NEXT, A | {"type": MILLIS}),
+            record(NEXT, {"name": "b", "type": MICROS, "aliases": ["a"]}),
+            "LOGICAL_TYPE_CHANGED",
+        ),
         (ENUM, ENUM | {"symbols": ["A"]}, "MISSING_ENUM_SYMBOLS"),
         (ENUM, ENUM | {"symbols": ["A"], "default": "A"}, ""),
         (FIXED, FIXED | {"size": 2}, "FIXED_SIZE_MISMATCH"),
@@ -130,6 +146,8 @@ PROTO3 = [
     ("enum E { Z = 0; } E a = 1;", "int32 a = 1;", ""),
     ("optional int32 a = 1;", "", ""),
     ("optional int32 a = 1;", "repeated int32 a = 1;", "FIELD_NUMERIC_LABEL_CHANGED"),
+    ("repeated int32 a = 1;", "int32 a = 1;", "FIELD_NUMERIC_LABEL_CHANGED"),
+    ("int32 a = 1;", "repeated int32 a = 1;", ""),
     ("bytes a = 1;", "M0 a = 1;", "FIELD_KIND_CHANGED"),
     ("M0 a = 1;", "M1 a = 1;", "FIELD_NAMED_TYPE_CHANGED"),
     ("message N {}", "", "MESSAGE_REMOVED"),
