@@ -190,7 +190,9 @@ async def _describe_producers(admin: Admin, arguments: argparse.Namespace) -> st
 
 
 async def _abort(admin: Admin, arguments: argparse.Namespace) -> str:
-    """Like Kafka, abort even a transaction that its coordinator knows; `rk transaction abort` refuses that."""
+    """Unlike Kafka, refuse a transaction that its coordinator knows: it may still commit in its other partitions."""
+    from raftkafka.client.admin.open_transactions import open_transactions
+    from raftkafka.client.admin.transaction_ending import check_hanging
     from raftkafka.client.admin.transaction_types import AbortTransactionSpec
 
     place = await _partition(admin, arguments)
@@ -205,6 +207,9 @@ async def _abort(admin: Admin, arguments: argparse.Namespace) -> str:
         if not found:
             raise FailedError(f"Could not find any open transactions starting at offset {start} on partition {place}")
         producer = found[0]
+    for each in await open_transactions(admin, [place]):
+        if each.producer.producer_id == producer[0]:
+            check_hanging(each)
     await admin.abort_transaction(
         AbortTransactionSpec(
             topic_partition=place, producer_id=producer[0], producer_epoch=producer[1], coordinator_epoch=producer[2]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from raftkafka.client.admin.admin import Admin
-from raftkafka.client.admin.open_transactions import open_transactions
+from raftkafka.client.admin.open_transactions import OpenTransaction, open_transactions
 from raftkafka.client.admin.transaction_types import AbortTransactionSpec
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -51,18 +51,23 @@ async def commit_hanging(admin: Admin, place: TopicPartition, start_offset: int,
     await admin.commit_transaction(await _hanging(admin, place, start_offset, unless=None if force else "abort"))
 
 
+def check_hanging(found: OpenTransaction) -> None:
+    """Raises ApiError if a coordinator knows the transaction, which must then not be ended in one partition."""
+    if not found.is_hanging:
+        name = found.transactional_id
+        raise ApiError(
+            ErrorCode.INVALID_TXN_STATE,
+            f"the transaction is not hanging, it belongs to {name!r}: use {shell_command('rk transaction abort', name)}",
+        )
+
+
 async def _hanging(
     admin: Admin, place: TopicPartition, start_offset: int, *, unless: str | None
 ) -> AbortTransactionSpec:
     found = [each for each in await open_transactions(admin, [place]) if each.start_offset == start_offset]
     if not found:
         raise ApiError(ErrorCode.INVALID_TXN_STATE, f"no transaction is open from offset {start_offset} of {place}")
-    if not found[0].is_hanging:
-        name = found[0].transactional_id
-        raise ApiError(
-            ErrorCode.INVALID_TXN_STATE,
-            f"the transaction is not hanging, it belongs to {name!r}: use {shell_command('rk transaction abort', name)}",
-        )
+    check_hanging(found[0])
     if unless is not None and found[0].outcome == unless:
         raise ApiError(
             ErrorCode.INVALID_TXN_STATE,

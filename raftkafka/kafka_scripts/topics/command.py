@@ -266,8 +266,15 @@ async def _topics(admin: Admin, parsed: Parsed) -> list[str]:
 
 
 def _matching(parsed: Parsed, names: Sequence[str]) -> list[str]:
+    from raftkafka.model.topics import why_illegal
+
     wanted = parsed.text("topic")
-    return list(names) if wanted is None else matching(wanted, names)
+    if wanted is None:
+        return list(names)
+    if (parsed.has("delete") or parsed.has("alter")) and all(why_illegal(it) is None for it in wanted.split(",")):
+        # Kafka takes a dot for a wildcard, so that deleting "orders.v1" also deletes "orders-v1".
+        wanted = wanted.replace(".", r"\.")
+    return matching(wanted, names)
 
 
 async def _existing(admin: Admin, parsed: Parsed) -> list[str]:
