@@ -119,6 +119,8 @@ class Drafts:
         if (state := document.get("transaction")) in ("aborted", "open"):
             self._left_out[state] += 1
             return None
+        if document.get("encoding") in ("text", "base64"):
+            document = _from_console(document)
         draft = Draft(number=self._lines, line=line, headers=tuple(_headers(document.get("headers"))))
         draft.partition = _integer(document, "partition", 0, 31)
         draft.timestamp_ms = _integer(document, "timestamp", -1, 63)
@@ -140,6 +142,19 @@ class Drafts:
                 setattr(draft, name, _bytes(document, name))
                 draft.spellings[name] = _json(given).encode()
         return draft
+
+
+def _from_console(exported: dict[str, Any]) -> dict[str, Any]:
+    """A line of the console's export, in the form of `rk consume`. Its `encoding` covers key, value and headers."""
+    suffix = "_base64" if exported["encoding"] == "base64" else ""
+    names = {"key": f"key{suffix}", "value": f"value{suffix}", "timestamp_ms": "timestamp"}
+    document = {names.get(name, name): each for name, each in exported.items()}
+    if isinstance(headers := document.get("headers"), list):
+        document["headers"] = [
+            {"name": each[0], names["value"]: each[1]} if isinstance(each, list) and len(each) == 2 else each
+            for each in headers
+        ]
+    return document
 
 
 def _bytes(document: dict[str, Any], name: str) -> bytes | None:
