@@ -136,7 +136,7 @@ async def _commit(node: NodeProcess, partitions: int) -> None:
 
 @contextlib.asynccontextmanager
 async def _load(node: NodeProcess) -> AsyncIterator[None]:
-    arguments = ["bench", "latency", TOPIC, "--records", str(RATE * 600), "--rate", str(RATE)]
+    arguments = ["bench", "latency", TOPIC, "--force", "--records", str(RATE * 600), "--rate", str(RATE)]
     command = [sys.executable, "-c", _RK, *arguments, "--bootstrap-server", bootstrap([node])]
     process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:

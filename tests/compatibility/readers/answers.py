@@ -55,7 +55,7 @@ consume logs --partition 0 --offset 0 --max-messages 1 --json
 consume logs --partition 1 --offset 0 --max-messages 1 --json
 bench producer moving --records 3000 --record-size 1000 --json
 bench consumer moving --records 100 --json
-bench latency logs --records 20 --rate 1000 --json
+bench latency moving --records 20 --rate 1000 --json
 config set retention.ms=3600000 --topic logs --json
 config set log.retention.ms=86400000 --all-brokers --json
 config set producer_byte_rate=100000000 --client-id importer --json

@@ -19,13 +19,14 @@ _SIZE = click.option(
     help="The size of each value.",
 )
 _ACKS = click.option("--acks", type=click.Choice(("0", "1", "all")), default="all", show_default=True)
+_FORCE = click.option("--force", is_flag=True, help="Write test records even if the topic is in use.")
 
 
 @click.group(no_args_is_help=True)
 def bench() -> None:
     """Measure a cluster from this machine.
 
-    The records stay in the topic, so use a dedicated one.
+    The test records stay in the topic. A topic that has other records, or that a group reads, is refused.
     """
 
 
@@ -38,6 +39,7 @@ def bench() -> None:
 @click.option(
     "--compression", type=click.Choice(("none", "gzip", "snappy", "lz4", "zstd")), default="none", show_default=True
 )
+@_FORCE
 @cluster_options
 def producer(
     topic: str,
@@ -46,6 +48,7 @@ def producer(
     rate: float | None,
     acks: str,
     compression: str,
+    force: bool,
     bootstrap_server: str,
     timeout_ms: int,
     json: bool,
@@ -54,6 +57,8 @@ def producer(
     from raftkafka.cli.commands.bench.run import produce
     from raftkafka.terminal.session import run
 
+    if not force:
+        _check_unused(topic, bootstrap_server, timeout_ms)
     settings = {**_producer(bootstrap_server, timeout_ms, acks), "compression_type": compression}
     found = run(produce(topic, records=records, record_bytes=record_size, rate=rate, settings=settings))
     _tell_throughput(found, "sent and acknowledged", json=json)
@@ -85,6 +90,7 @@ def consumer(topic: str, records: int, bootstrap_server: str, timeout_ms: int, j
     help="Records per second.",
 )
 @_ACKS
+@_FORCE
 @cluster_options
 def latency(
     topic: str,
@@ -92,6 +98,7 @@ def latency(
     record_size: int,
     rate: float,
     acks: str,
+    force: bool,
     bootstrap_server: str,
     timeout_ms: int,
     json: bool,
@@ -100,6 +107,8 @@ def latency(
     from raftkafka.cli.commands.bench import run as bench_run
     from raftkafka.terminal.session import run
 
+    if not force:
+        _check_unused(topic, bootstrap_server, timeout_ms)
     found = run(
         bench_run.latency(
             topic,
@@ -115,6 +124,13 @@ def latency(
         return
     times = ", ".join(f"{name.removesuffix('_ms')} {found[name]:.3f} ms" for name in found if name != "records")
     line(f"{found['records']} records: {times}")
+
+
+def _check_unused(topic: str, servers: str, timeout_ms: int) -> None:
+    from raftkafka.cli.admin import with_admin
+    from raftkafka.cli.commands.bench.unused import check_unused
+
+    with_admin(servers, timeout_ms, lambda admin: check_unused(admin, topic, _consumer(servers, timeout_ms)))
 
 
 def _producer(servers: str, timeout_ms: int, acks: str) -> dict[str, Any]:

@@ -19,6 +19,8 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rate import Pace
 
 STAMP: Final = Struct(">d")
+KEY: Final = b"rk-bench"
+"""Marks the records of the latency test. The other test records have only zeros."""
 PORTION: Final = 5_000
 _PORTIONS_AHEAD: Final = 16
 _POLL_MS: Final = 500
@@ -99,7 +101,7 @@ async def latency(
         await sender.partitions_for(topic)
         partition = TopicPartition(topic, 0)
         # Warm up the connections and the partition.
-        place = await sender.send_and_wait(topic, fill, partition=0)
+        place = await sender.send_and_wait(topic, fill, key=KEY, partition=0)
         reader.assign([partition])
         reader.seek(partition, place.offset + 1)
         # The task group cancels each task if the other fails.
@@ -118,7 +120,7 @@ async def _send_paced(sender: Producer, topic: str, fill: bytes, *, records: int
     for number in range(records):
         if (ahead_s := began + number / rate - time.perf_counter()) > 0:
             await asyncio.sleep(ahead_s)
-        future = sender.send(topic, STAMP.pack(began + number / rate) + fill, partition=0)
+        future = sender.send(topic, STAMP.pack(began + number / rate) + fill, key=KEY, partition=0)
         future.add_done_callback(_seen)
         futures.append(future)
     await sender.flush()
