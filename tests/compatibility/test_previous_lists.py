@@ -12,10 +12,17 @@ from tests.support.release import PREVIOUS_RELEASE
 pytestmark = pytest.mark.long
 
 FOLDER = "tests/compatibility/lists"
+LATENCY = "rk bench latency logs --records 20 --rate 1000 --json"
+LATENCY_FIELDS = [f"document.{each}" for each in ("max_ms", "p50_ms", "p95_ms", "p999_ms", "p99_ms", "records")]
 EDITED = {
+    **{
+        f"{LATENCY}: {each}": "it runs on another topic, because one with other records is refused"
+        for each in ("document", "exit code", *LATENCY_FIELDS)
+    },
     "max.connection.creation.rate takes at least": "it also takes 0, as in Kafka",
     "max.connections takes at least": "it also takes 0, as in Kafka",
     "max.connections.per.ip takes at least": "it also takes 0, as in Kafka",
+    "rk consume --isolation-level default": "it follows the output, so that no aborted record is printed unmarked",
     "rk deploy --out": "it is optional now",
     "rk deploy --out default": "it had no default, because it was required",
     "rk topic alter --partitions": "it is optional now, because --replication-factor can take its place",

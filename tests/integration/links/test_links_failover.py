@@ -174,8 +174,8 @@ async def test_every_record_that_a_failover_leaves_behind_is_saved(sites, tmp_pa
     assert [base64.b64decode(saved[3][each]) for each in ("key_base64", "value_base64")] == [b"\xfe", b"\xff"]
 
     reading = ("consume", "t", "--from-beginning", "--until-end", "--isolation-level", "read_committed")
-    hidden = await rk_async(*reading, servers=sites.there.bootstrap, code=None)
-    assert (hidden.returncode, hidden.stderr.count("an open transaction hides the offsets 3 to ")) == (0, 1)
+    hidden = await rk_async(*reading, "--timeout-ms", "5s", servers=sites.there.bootstrap, code=None)
+    assert (hidden.returncode, hidden.stderr.count("an open transaction hides the offsets 3 to ")) == (1, 1)
     await undecided.abort_transaction()
     assert (await rk_async(*reading, servers=sites.here.bootstrap, code=None)).stderr == ""
 

@@ -29,9 +29,8 @@ from raftkafka.terminal.output import counted, say
 @click.option(
     "--isolation-level",
     type=click.Choice(("read_uncommitted", "read_committed")),
-    default="read_uncommitted",
-    show_default=True,
-    help="Whether to print records of transactions that are open or aborted.",
+    help="Whether to print records of transactions that are open or aborted. By default, they appear only with JSON and "
+    "--decode, which mark them.",
 )
 @click.option(
     "--format",
@@ -47,13 +46,15 @@ from raftkafka.terminal.output import counted, say
     "and {headers} filled in; \\n is a line feed.",
 )
 @click.option("--decode", is_flag=True, help="Print Avro and Protobuf as JSON, and mark aborted and open records.")
-@click.option("--output", type=click.Path(path_type=Path), help="Write to this file instead of stdout.")
+@click.option(
+    "--output", type=click.Path(path_type=Path), help="Write to this file instead of stdout; --group appends."
+)
 @cluster_options
 def consume(
     partition: int | None,
     group: str | None,
     until_end: bool,
-    isolation_level: str,
+    isolation_level: str | None,
     format: str,
     template: str | None,
     decode: bool,
@@ -92,7 +93,9 @@ def consume(
         form = formats.FORMS["json" if json else format] if template is None else formats.template(template)
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="--template") from None
-    shows_marks = isolation_level == "read_uncommitted" and (decode or form is formats.json_line)
+    can_mark = decode or form is formats.json_line
+    isolation_level = isolation_level or ("read_uncommitted" if can_mark else "read_committed")
+    shows_marks = can_mark and isolation_level == "read_uncommitted"
     settings = tuned(
         client_id="rk-consume",
         # An explicit offset that is out of range must fail instead of being reset.
@@ -141,4 +144,4 @@ def consume(
         sys.stdout.flush()
     if undecoded:
         say(f"{counted(undecoded, 'record')} could not be decoded, because the schema registry has failed or refused")
-    return FAILED if undecoded else 0
+    return FAILED if undecoded or reading.is_incomplete else 0

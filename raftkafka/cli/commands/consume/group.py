@@ -15,7 +15,8 @@ class GroupReading(Reading):
 
     async def to(self, output: Path | None) -> None:
         """Like `Reading.to`. Raises ApiError also if the group rejects this consumer."""
-        async with writing_to(output) as write, self.consumer:
+        # The group has committed what an earlier run wrote, so the file may be the only copy.
+        async with writing_to(output, appends=True) as write, self.consumer:
             await known_partitions(self.consumer, self.topic, self.waiting_for)
             self.consumer.subscribe([self.topic])
             while self.max_messages != 0:

@@ -17,6 +17,7 @@ from typing import Final, TypeVar
 
 from raftkafka.cli.admin import admin_of
 from raftkafka.cli.commands.consume.formats import Form, Lines, value_line, values
+from raftkafka.cli.commands.consume.hidden import await_hidden_records
 from raftkafka.cli.commands.consume.last import last_records
 from raftkafka.client.consumer.consumer import Consumer
 from raftkafka.client.types import TopicPartition
@@ -54,6 +55,8 @@ class Reading:
     form: Form
     decoded: Lines | None = None
     waiting_for: tuple[str, int]
+    is_incomplete: bool = False
+    """The run has ended before committed records that an open transaction hides."""
 
     async def to(self, output: Path | None) -> None:
         """Write to the file, or to stdout.
@@ -68,12 +71,14 @@ class Reading:
             written = await self._high_watermarks(partitions) if self.until_end and self.read_committed else {}
             with told_when_slow(*self.waiting_for):
                 ends = await self.consumer.end_offsets(partitions)
-                for each, end in written.items():
-                    if end > (first := max(ends[each], self.offset or 0)):
-                        say(
-                            f"an open transaction hides the offsets {first} to {end - 1} of {each} from read_committed; "
-                            "see `rk transaction describe`"
-                        )
+            lacking = await await_hidden_records(self.consumer, ends, written, self.waiting_for)
+            for each, end in written.items():
+                if end > (first := max(ends[each], self.offset or 0)):
+                    say(
+                        f"an open transaction hides the offsets {first} to {end - 1} of {each} from read_committed; "
+                        "see `rk transaction describe`"
+                    )
+            with told_when_slow(*self.waiting_for):
                 starts = await self._starts(partitions, ends)
             last = [] if self.last is None else await last_records(self.consumer, self.last, ends)
             self.consumer.assign(partitions)
@@ -82,6 +87,11 @@ class Reading:
             async with writing_to(output) as write:
                 await self._write_in_order(write, self._counted(last))
                 await self._follow(write, starts, ends)
+            self.is_incomplete = lacking and self.max_messages != 0
+            if self.is_incomplete:
+                say(
+                    "the output lacks committed records behind an open transaction; repeat the command when it has ended"
+                )
 
     @property
     def _values_suffice(self) -> bool:
@@ -174,14 +184,14 @@ async def known_partitions(consumer: Consumer, topic: str, waiting_for: tuple[st
 
 
 @asynccontextmanager
-async def writing_to(output: Path | None) -> AsyncIterator[Write]:
+async def writing_to(output: Path | None, *, appends: bool = False) -> AsyncIterator[Write]:
     """A function that writes to the file, or to stdout."""
     if output is None:
         yield _to_stdout
         return
     import aiofiles
 
-    async with aiofiles.open(output, "wb", buffering=0) as file:
+    async with aiofiles.open(output, "ab" if appends else "wb", buffering=0) as file:
         is_terminal = await file.isatty()
 
         async def to_file(text: bytes) -> None:
