@@ -215,10 +215,17 @@ def delete(name: str, delete_topics: bool, bootstrap_server: str, timeout_ms: in
     Promoted topics, group offsets, ACLs and quotas stay.
     """
     from raftkafka.cli.commands.link.losses import losses_of
+    from raftkafka.client.admin.asked_topics import AskedTopics
 
-    confirm_deletion(lambda admin: losses_of(admin, name, with_topics=delete_topics), bootstrap_server, timeout_ms)
+    asked = AskedTopics()
+
+    async def delete_it(admin: Admin) -> None:
+        await asked.check_same(admin)
+        await admin.delete_link(name, delete_topics=delete_topics)
+
+    confirm_deletion(lambda it: losses_of(it, name, asked, with_topics=delete_topics), bootstrap_server, timeout_ms)
     try:
-        ask(bootstrap_server, timeout_ms, lambda admin: admin.delete_link(name, delete_topics=delete_topics))
+        ask(bootstrap_server, timeout_ms, delete_it)
     except ApiError as error:
         if error.code is not ErrorCode.POLICY_VIOLATION or delete_topics:
             raise
