@@ -33,6 +33,11 @@ def salted_password(mechanism: ScramMechanism, password: str, salt: bytes, itera
     return hashlib.pbkdf2_hmac(mechanism.digest, password.encode("utf-8", "surrogatepass"), salt, iterations)
 
 
+def password_proof(mechanism: ScramMechanism, credential: ScramCredential) -> bytes:
+    """What CheckPasswords compares. It does not help to log in."""
+    return _hmac(mechanism, credential.stored_key, b"Password Check")
+
+
 class ScramServer:
     """SCRAM's server side. `first` and `final` answer the client's messages, and `user` has logged in after `final`.
 

@@ -26,7 +26,13 @@ from raftkafka.model.api.quotas import (
 )
 from raftkafka.model.api.replicas import DescribeReplicas
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
-from raftkafka.model.api.scram import AlterUserScramCredentials, DescribeUserScramCredentials
+from raftkafka.model.api.scopes import SECTIONS, SyncScopes
+from raftkafka.model.api.scram import (
+    AlterUserScramCredentials,
+    CheckPasswords,
+    DescribeUserScramCredentials,
+    PasswordProof,
+)
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclFilter
 
@@ -110,6 +116,12 @@ ROWS = [
         "by name",
         items=all_but_one,
     ),
+    *ask(
+        CheckPasswords,
+        lambda s: CheckPasswords(proofs=tuple([PasswordProof(name=each, mechanism=1) for each in contents.users(s)])),
+        items=all_but_one,
+    ),
+    *ask(SyncScopes, lambda s: SyncScopes(prefix="team.", claimed=SECTIONS), items=nothing),
     *ask(AlterUserScramCredentials, contents.delete_users, "deleting", items=all_but_one, spends=("users",)),
     *ask(
         AlterUserScramCredentials,

@@ -85,7 +85,8 @@ from raftkafka.model.api.registry import AskRegistry, DeleteSchemas, SyncSchemas
 from raftkafka.model.api.replicas import DescribeReplicas
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
 from raftkafka.model.api.schedules import CancelScheduled, DeliverScheduled, DescribeSchedules
-from raftkafka.model.api.scram import AlterUserScramCredentials, DescribeUserScramCredentials
+from raftkafka.model.api.scopes import SyncScopes
+from raftkafka.model.api.scram import AlterUserScramCredentials, CheckPasswords, DescribeUserScramCredentials
 from raftkafka.model.api.share_calls import CallShareMembers
 from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch
 from raftkafka.model.api.share_groups import (
@@ -148,6 +149,19 @@ def _check_schema_deletion(access: Access, request: DeleteSchemas, proceed: Proc
     """DELETE alone must not suffice: an ACL on the topic `*` grants it, and has never allowed this."""
     access.demand(_O.ALTER)
     access.demand(_O.DELETE, AclResourceType.TOPIC, SCHEMAS_TOPIC)
+    return proceed(request)
+
+
+def _check_scopes(access: Access, request: SyncScopes, proceed: Proceed) -> Outcome:
+    """Prefixes are parts of the names that these two rights list. A team may store the prefix of its own topics."""
+    access.demand(_O.DESCRIBE)
+    access.demand(_O.DESCRIBE_CONFIGS)
+    if (request.claimed or request.released) and not (
+        access.may(_O.CREATE, AclResourceType.TOPIC, request.prefix)
+        or access.may(_O.ALTER_CONFIGS, AclResourceType.TOPIC, request.prefix)
+        or access.may(_O.CREATE, AclResourceType.CLUSTER, CLUSTER_NAME)
+    ):
+        access.demand(_O.ALTER)
     return proceed(request)
 
 
@@ -261,6 +275,8 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     DeleteSchemas: at_controller,
     DescribeUserScramCredentials: on_cluster(_O.DESCRIBE, in_every_row=True),
     AlterUserScramCredentials: at_controller,
+    CheckPasswords: on_cluster(_O.ALTER),  # or it would be a way to guess passwords
+    SyncScopes: at_controller,
     DescribeDelegationToken: unrestricted,  # refused to every client
     # Before a client has logged in
     ApiVersions: unrestricted,
@@ -310,5 +326,6 @@ CONTROLLER_RULES: Final[Mapping[type[Request], Rule]] = {
     DeleteAcls: on_cluster(_O.ALTER),
     DeleteSchemas: _check_schema_deletion,
     AlterUserScramCredentials: on_cluster(_O.ALTER),
+    SyncScopes: _check_scopes,
     ChangeZnodes: on_cluster(_O.ALTER),
 }

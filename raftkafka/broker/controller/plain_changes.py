@@ -16,6 +16,7 @@ from raftkafka.metadata.decide import (
     producers,
     quotas,
     schemas,
+    scopes,
     tiers,
     upkeep,
     users,
@@ -28,6 +29,7 @@ from raftkafka.model.api.features import UpdateFeatures
 from raftkafka.model.api.producers import AllocateProducerIds
 from raftkafka.model.api.quotas import AlterClientQuotas
 from raftkafka.model.api.registry import DeleteSchemas
+from raftkafka.model.api.scopes import SyncScopes
 from raftkafka.model.api.scram import AlterUserScramCredentials
 from raftkafka.model.api.tiers import AlterTiers
 from raftkafka.model.api.upkeep import SetMachine
@@ -59,6 +61,7 @@ class PlainChanges(Service):
             ),
             IncrementalAlterConfigs: self._alter_configs,
             SetMachine: upkeep.decide_set_machine,
+            SyncScopes: scopes.decide_sync_scopes,
             UpdateFeatures: partial(features.decide_update_features, known=self._known_features),
         }
         return {kind: Decided(decide=decide) for kind, decide in decisions.items()}

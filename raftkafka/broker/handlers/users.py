@@ -1,9 +1,11 @@
-"""DescribeUserScramCredentials from this broker's image; AlterUserScramCredentials is sent to the controller.
+"""DescribeUserScramCredentials and CheckPasswords from this broker's image; changes are sent to the controller.
 
 Layer 3. The response to a change is delayed until this broker's own image shows it, so that the user can log in here.
 """
 
 from __future__ import annotations
+
+import hmac
 
 from raftkafka.broker.access.audit import audit
 from raftkafka.broker.handlers.forwarding import forward
@@ -16,7 +18,9 @@ from raftkafka.metadata.image import Image
 from raftkafka.model.api import scram as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.rights import CredentialKey
+from raftkafka.model.rights import CredentialKey, ScramMechanism
+from raftkafka.model.slices import sliced
+from raftkafka.security.scram import password_proof
 
 
 class UsersHandler:
@@ -28,6 +32,10 @@ class UsersHandler:
         self, context: RequestContext, request: api.DescribeUserScramCredentials
     ) -> api.DescribeUserScramCredentialsResponse:
         return describe_users(self._store.image, request)
+
+    def check(self, context: RequestContext, request: api.CheckPasswords) -> api.CheckPasswordsResponse:
+        image = self._store.image
+        return api.CheckPasswordsResponse(results=tuple([checked(image, each) for each in sliced(request.proofs)]))
 
     async def alter(
         self, context: RequestContext, request: api.AlterUserScramCredentials
@@ -42,6 +50,14 @@ class UsersHandler:
         return answer
 
 
+def checked(image: Image, asked: api.PasswordProof) -> api.CheckedPassword:
+    known = image.credentials.get(CredentialKey(asked.name, asked.mechanism))
+    if known is None:
+        return api.CheckedPassword()
+    matches = hmac.compare_digest(asked.proof, password_proof(ScramMechanism(asked.mechanism), known))
+    return api.CheckedPassword(salt=known.salt, iterations=known.iterations, matches=matches)
+
+
 def _shows(image: Image, change: api.ScramDeletion | api.ScramUpsertion) -> bool:
     known = image.credentials.get(CredentialKey(change.name, change.mechanism))
     return known is None if isinstance(change, api.ScramDeletion) else known is not None and known.salt == change.salt
@@ -49,4 +65,8 @@ def _shows(image: Image, change: api.ScramDeletion | api.ScramUpsertion) -> bool
 
 def routes(services: Services) -> Routes:
     handler = UsersHandler(store=services.store, channel=services.channel)
-    return {api.DescribeUserScramCredentials: handler.describe, api.AlterUserScramCredentials: handler.alter}
+    return {
+        api.DescribeUserScramCredentials: handler.describe,
+        api.CheckPasswords: handler.check,
+        api.AlterUserScramCredentials: handler.alter,
+    }

@@ -41,7 +41,7 @@ DRIFTED: Final = 3
     help="A directory with a password file, named after the user, for each user with neither password-file nor password-env.",
 )
 @click.option(
-    "--reset-password", metavar="USER", multiple=True, help="Set the password of an existing user. May be repeated."
+    "--reset-password", metavar="USER", multiple=True, help="Set a password even if it matches. May be repeated."
 )
 @yes_option
 @node_option

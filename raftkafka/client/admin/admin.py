@@ -15,6 +15,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Self, Unpack, cast
 
 from raftkafka.client.admin.backup_admin import BackupAdministration
+from raftkafka.client.admin.file_admin import FileAdministration
 from raftkafka.client.admin.group_admin import GroupAdministration
 from raftkafka.client.admin.link_admin import LinkAdministration
 from raftkafka.client.admin.quorum_admin import QuorumAdministration
@@ -70,6 +71,7 @@ if TYPE_CHECKING:
 
 class Admin(
     BackupAdministration,
+    FileAdministration,
     GroupAdministration,
     LinkAdministration,
     QuorumAdministration,

@@ -1,4 +1,7 @@
-"""DescribeUserScramCredentials (key 50) and AlterUserScramCredentials (51), KIP-554: the users that log in with a password."""
+"""DescribeUserScramCredentials (key 50) and AlterUserScramCredentials (51), KIP-554, and our CheckPasswords (10042).
+
+These APIs concern the users that log in with a password.
+"""
 
 from __future__ import annotations
 
@@ -103,3 +106,38 @@ class AlterUserScramCredentialsResponse(Response):
 
     results: tuple[AlteredUser, ...]
     throttle_time_ms: int = 0
+
+
+@frozen
+class PasswordProof:
+    """`proof` is an HMAC of the text "Password Check" under the credential's StoredKey. An empty one only asks for the salt."""
+
+    name: str
+    mechanism: Int8
+    proof: bytes = field(default=b"", repr=False)
+
+
+@frozen
+class CheckPasswords(Request["CheckPasswordsResponse"]):
+    """Compares passwords with the stored credentials, for a caller that may also set them."""
+
+    api_key: ClassVar[int] = 10_042
+    facts = Facts(effect=Effect.READS, served_by=ServedBy.RECEIVER, sent_by=SentBy.ANYONE, rows=None)
+
+    proofs: tuple[PasswordProof, ...] = ()
+
+
+@frozen
+class CheckedPassword:
+    """A credential that does not exist has no salt, and matches nothing."""
+
+    salt: bytes = b""
+    iterations: int = 0
+    matches: bool = False
+
+
+@frozen
+class CheckPasswordsResponse(Response):
+    """One result for each proof, in their order."""
+
+    results: tuple[CheckedPassword, ...] = ()

@@ -7,6 +7,7 @@ change has its option.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection, Sequence
+from typing import Final
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.asked_topics import AskedTopics
@@ -16,12 +17,16 @@ from raftkafka.model.frozen import frozen
 from raftkafka.operations.cluster_file.connection import Operator
 from raftkafka.operations.cluster_file.contents import Contents, MistakesError
 from raftkafka.operations.cluster_file.execution import batches, refusals, send
-from raftkafka.operations.cluster_file.passwords import Passwords
+from raftkafka.operations.cluster_file.passwords import Passwords, outdated
 from raftkafka.operations.cluster_file.plan.changes import Change, Guard, Plan
 from raftkafka.operations.cluster_file.plan.whole import plan_of
 from raftkafka.operations.cluster_file.report import Report
+from raftkafka.operations.cluster_file.scope import WHOLE_CLUSTER
 from raftkafka.operations.cluster_file.state import state_of
+from raftkafka.operations.cluster_file.stored_scopes import store_prefixes, stored_prefixes
 from raftkafka.terminal.output import counted, say
+
+_NO_CHANGE: Final = "Nothing to change."
 
 
 @frozen
@@ -40,13 +45,17 @@ class Options:
 async def apply_contents(wanted: Contents, options: Options, admin: Admin, operator: Operator) -> bool:
     """Returns whether the cluster differed from the file. Raises MistakesError, or another RaftKafkaError."""
     state = await state_of(admin, wanted.scope)
+    stored = await stored_prefixes(admin)
+    existing = {name: user for name, user in (wanted.users or {}).items() if name in (state.contents.users or {})}
+    to_set = await outdated(admin, existing, options.passwords, only_compares=options.only_compares)
     plan = plan_of(
         wanted,
         state,
         await broker_configs(admin, state.brokers),
         operator,
         password_of=options.passwords.of,
-        resets=options.resets,
+        resets={*options.resets, *to_set},
+        stored=stored,
         keeps_unlisted=options.keeps_unlisted,
         only_compares=options.only_compares,
     )
@@ -60,12 +69,16 @@ async def apply_contents(wanted: Contents, options: Options, admin: Admin, opera
         say(note)
     if plan.kept:
         say(f"--keep-unlisted keeps {counted(plan.kept, 'item')} that the file does not list")
+    if stored is None and wanted.scope != WHOLE_CLUSTER:
+        say("overlapping scopes are not detected until all nodes are upgraded")
     report = Report(plan, options.allowed, as_json=options.as_json)
     try:
         if options.only_compares:
             _show_drift(plan, report)
-        else:
-            await _carry_out(admin, plan.in_order(), state.asked, options, report)
+        elif await _may_proceed(admin, changes := plan.in_order(), state.asked, options, report):
+            if stored is not None:
+                await store_prefixes(admin, wanted, stored)
+            await _make(admin, changes, state.asked, report)
     finally:
         report.end()
     return plan.has_drifted
@@ -75,28 +88,27 @@ def _show_drift(plan: Plan, report: Report) -> None:
     report.changes(plan.in_order())
     report.lines([f"! {text}" for _, text in sorted(plan.conflicts)])
     count = len(plan.changes) + len(plan.conflicts)
-    report.lines([f"The cluster has drifted: {counted(count, 'difference')}." if count else "Nothing to change."])
+    report.lines([f"The cluster has drifted: {counted(count, 'difference')}." if count else _NO_CHANGE])
 
 
-async def _carry_out(
+async def _may_proceed(
     admin: Admin, changes: Sequence[Change], asked: AskedTopics, options: Options, report: Report
-) -> None:
+) -> bool:
+    """False in a dry run. Raises if an option or the user's answer is missing."""
     missing = [guard for guard in Guard if guard not in options.allowed and any(guard in it.needs for it in changes)]
-    if not changes:
-        report.lines(["Nothing to change."])
-    elif missing:
+    if missing:
         report.changes(changes)
         deletes = Guard.DELETION in missing or any(each.text.startswith("-") for each in changes)
         other = "; --keep-unlisted keeps what the file does not list" if deletes else ""
         raise RaftKafkaError(f"nothing was changed: this needs {' '.join([each.value for each in missing])}{other}")
-    elif options.dry_run:
+    if options.dry_run:
         report.changes(changes)
-        report.lines([f"Dry run: {counted(len(changes), 'change')}, none made."])
-    else:
-        if options.confirm is not None:
-            await options.confirm(admin, changes)
-            await asked.check_same(admin, _topics_of(changes))
-        await _make(admin, changes, asked, report)
+        report.lines([f"Dry run: {counted(len(changes), 'change')}, none made." if changes else _NO_CHANGE])
+        return False
+    if changes and options.confirm is not None:
+        await options.confirm(admin, changes)
+        await asked.check_same(admin, _topics_of(changes))
+    return True
 
 
 async def _make(admin: Admin, changes: Sequence[Change], asked: AskedTopics, report: Report) -> None:
@@ -112,7 +124,7 @@ async def _make(admin: Admin, changes: Sequence[Change], asked: AskedTopics, rep
             raise
         report.made += len(batch)
         report.changes(batch)
-    report.lines([f"Made {counted(report.made, 'change')}."])
+    report.lines([f"Made {counted(report.made, 'change')}." if changes else _NO_CHANGE])
 
 
 def _topics_of(changes: Sequence[Change]) -> list[str]:

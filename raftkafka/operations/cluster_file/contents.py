@@ -11,10 +11,11 @@ from typing import Any, Final, NamedTuple
 
 from raftkafka.metadata.links import follows
 from raftkafka.model.api.quotas import CLIENT_ID, IP, USER, QuotaSubject
+from raftkafka.model.api.scopes import SECTIONS
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType, ScramMechanism
-from raftkafka.operations.cluster_file.scope import SECTIONS, WHOLE_CLUSTER, Scope
+from raftkafka.operations.cluster_file.scope import WHOLE_CLUSTER, Scope
 
 VERSION: Final = "1"
 QUOTA_ENTITIES: Final = (USER, CLIENT_ID, IP)

@@ -1,14 +1,19 @@
-"""Reads the passwords that a cluster file refers to. Layer 5. No message contains a password."""
+"""Reads the passwords that a cluster file refers to, and finds those that must be set. Layer 5. No message contains a password."""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
+from dataclasses import field
 from pathlib import Path
 
 from raftkafka._input_files import SECRETS, read_bounded
+from raftkafka.client.admin.admin import Admin
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.text_files import decode, has_foreign_bytes
 from raftkafka.operations.cluster_file.contents import User
+from raftkafka.terminal.output import counted, say
 
 
 @frozen
@@ -17,19 +22,83 @@ class Passwords:
 
     base: Path
     directory: Path | None
-    environment: Mapping[str, str]
+    environment: Mapping[str, str] = field(repr=False)
+    _known: dict[str, str] = field(default_factory=dict, repr=False)
+    """A source is read once, because it may be a pipe."""
+
+    def has_source(self, name: str, user: User) -> bool:
+        """A source that the file names counts even if it is missing. `directory` need not have every user."""
+        if user.password_env is not None or user.password_file is not None:
+            return True
+        if self.directory is None or not _is_file_name(name):
+            return False
+        try:
+            (self.directory / _as_path(name)).lstat()
+        except OSError as error:
+            return not isinstance(error, FileNotFoundError)
+        return True
 
     def of(self, name: str, user: User) -> str:
         """Raises ValueError."""
+        if name not in self._known:
+            self._known[name] = self._read(name, user)
+        return self._known[name]
+
+    def _read(self, name: str, user: User) -> str:
         if user.password_env is not None:
-            return _checked(self.environment.get(user.password_env), f"the variable {user.password_env}")
+            text = self.environment.get(user.password_env)
+            if text is not None and has_foreign_bytes(text):
+                text = os.fsencode(text).decode("utf-8", "surrogateescape")  # the locale may be ASCII
+            return _checked(text, f"the variable {user.password_env}")
         if user.password_file is not None:
-            return _first_line(self.base / user.password_file)
+            return _first_line(self.base / _as_path(user.password_file))
         if self.directory is None:
             raise ValueError("add password-file or password-env, or use --password-dir")
-        if "/" in name or "\0" in name or name in (".", ".."):
+        if not _is_file_name(name):
             raise ValueError("no file in --password-dir can have this name, so add password-file or password-env")
-        return _first_line(self.directory / name)
+        return _first_line(self.directory / _as_path(name))
+
+
+async def outdated(admin: Admin, users: Mapping[str, User], passwords: Passwords, *, only_compares: bool) -> set[str]:
+    """The existing `users` whose password must be set. Raises ApiError.
+
+    If a password cannot be read or compared, a run must set it or fail. A run that `only_compares` says what it leaves out.
+    """
+    readable, unreadable = {}, set()
+    for name, user in users.items():
+        try:
+            if passwords.has_source(name, user):
+                readable[name] = passwords.of(name, user)
+        except ValueError as error:
+            if only_compares:
+                say(f"the password of user {name} is not compared: {error}")
+            else:
+                unreadable.add(name)
+    if passwords.directory is not None and (kept := [it for it in users if not passwords.has_source(it, users[it])]):
+        say(f"--password-dir has no file for {counted(len(kept), 'existing user')}, such as {kept[0]}: no new password")
+    try:
+        return unreadable | await admin.differing_passwords(readable)
+    except ApiError as error:
+        if error.code not in (ErrorCode.CLUSTER_AUTHORIZATION_FAILED, ErrorCode.UNSUPPORTED_VERSION):
+            raise
+        why = error.message if error.code is ErrorCode.UNSUPPORTED_VERSION else "your user needs alter on the cluster"
+    if only_compares:
+        say(f"{counted(len(readable), 'password')} cannot be compared: {why}")
+        return set()
+    say(f"{counted(len(readable), 'password')} cannot be compared, and must be set again: {why}")
+    return unreadable | set(readable)
+
+
+def _is_file_name(name: str) -> bool:
+    return "/" not in name and "\0" not in name and name not in (".", "..")
+
+
+def _as_path(name: str) -> str:
+    """A file has its name in UTF-8 if the locale cannot encode it."""
+    try:
+        return os.fsdecode(os.fsencode(name))
+    except UnicodeEncodeError:
+        return os.fsdecode(name.encode())
 
 
 def _first_line(path: Path) -> str:

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 from yaml import MappingNode, Node
 
+from raftkafka.model.api.scopes import SECTIONS
 from raftkafka.model.rights import ANY_NAME
 from raftkafka.operations.access_text import entity_text, resource_text
 from raftkafka.operations.cluster_file.contents import Contents
 from raftkafka.operations.cluster_file.nodes import Nodes
 from raftkafka.operations.cluster_file.scope import (
-    SECTIONS,
     WHOLE_CLUSTER,
     Item,
     Prefixes,

@@ -10,12 +10,11 @@ from collections.abc import Iterable, Mapping
 from typing import Final, TypeVar
 
 from raftkafka.model.api.quotas import CLIENT_ID, USER, QuotaSubject
+from raftkafka.model.api.scopes import SECTIONS
 from raftkafka.model.frozen import frozen
 from raftkafka.model.rights import AclBinding, AclResourceType
 from raftkafka.model.schedules import owner_of
 from raftkafka.operations.access_text import subject_of
-
-SECTIONS: Final = ("topics", "groups", "users", "acls", "quotas")
 
 Item = str | AclBinding | QuotaSubject
 """The key of an entry in its section."""
@@ -33,10 +32,19 @@ class Scope:
     excepted: Prefixes
 
     def holds(self, section: str, item: Item) -> bool:
-        name = name_of(item)
-        if section in ("topics", "acls"):
-            name = owner_of(name)
+        name = _name_that_counts(section, item)
         return _longest(self.prefixes[section], name) > _longest(self.excepted[section], name)
+
+    def inner_prefix(self, section: str, item: Item, stored: Prefixes) -> str | None:
+        """The stored prefix of another file that matches the item, if it is longer than the one of this scope."""
+        name = _name_that_counts(section, item)
+        length = _longest(stored.get(section, ()), name)
+        return name[:length] if length > _longest(self.prefixes[section], name) else None
+
+    def takes_over(self, section: str, prefix: str) -> bool:
+        """Whether the scope lists this prefix although a shorter one of its own holds the same names."""
+        shorter = [each for each in self.prefixes[section] if each != prefix]
+        return prefix in self.prefixes[section] and _longest(shorter, prefix) > _longest(self.excepted[section], prefix)
 
     def among(self, section: str, items: Iterable[_Item]) -> list[_Item]:
         return [each for each in items if self.holds(section, each)]
@@ -60,6 +68,10 @@ def name_of(item: Item) -> str:
         return item.resource_name if subject is None else subject
     names = {part.entity_type: part.entity_name for part in item}
     return names.get(USER) or names.get(CLIENT_ID) or ""
+
+
+def _name_that_counts(section: str, item: Item) -> str:
+    return owner_of(name_of(item)) if section in ("topics", "acls") else name_of(item)
 
 
 def why_not_prefix(prefix: str) -> str | None:

@@ -83,6 +83,17 @@ async def test_a_secured_cluster_lives_in_a_file(tmp_path):
         exported = rk("export", *viewer).stdout
         assert "password" not in exported
 
+        (passwords / "null").write_text("a new password\n", encoding="utf-8")
+        assert "1 password cannot be compared: your user needs alter" in rk("apply", file, *viewer, "--check").stderr
+        for option, code in (("--check", 3), ("--dry-run", 0), ("--yes", 0)):
+            assert rk("apply", file, *admin, option, code=code).stdout.startswith("~ user null\n    ~ password\n")
+        assert "SASL_AUTHENTICATION_FAILED" in rk("export", *viewer, code=1).stderr
+        viewer = login("null", "a new password")
+        assert rk("apply", file, *admin).stdout == "Nothing to change.\n"
+        (passwords / "null").rename(passwords / "away")
+        assert "user null needs a password" in rk("apply", file, *admin, code=1).stderr
+        (passwords / "away").rename(passwords / "null")
+
         # The viewer may not change anything, and learns that before the first change.
         file.write_text(EVERYTHING.replace("  1.10:", "  1.10:\n  new:").replace("write", "read"), encoding="utf-8")
         refused = rk("apply", file, *viewer, code=1).stderr
@@ -142,6 +153,16 @@ async def test_nothing_changes_before_the_brokers_and_the_options_agree(new_clus
     assert rk("export", *at(cluster)).stdout == before
     assert apply(cluster, text, "--allow-shorter-retention").stdout.endswith("Made 3 changes.\n")
     assert len((await cluster.topic("t")).partitions) == 3
+
+
+def test_a_file_in_utf_8_is_applied_in_an_ascii_locale(shared_single, tmp_path):
+    (tmp_path / "Zoë").write_text("secret")
+    text = "scope: {prefixes: Zo}\nusers: {Zoë: {}, Zoé: {password-env: P}}"
+    ascii_only = {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0", "P": "sécret"}
+    done = apply(shared_single, text, "--password-dir", tmp_path, env=ascii_only)
+    assert done.stdout == "+ user Zo\\xeb\n+ user Zo\\xe9\nMade 2 changes.\n"
+    assert apply(shared_single, text, "--password-dir", tmp_path, env={"P": "sécret"}).stdout == "Nothing to change.\n"
+    apply(shared_single, "scope: {prefixes: Zo}\nusers: {}", "--allow-deletion")
 
 
 async def test_a_run_that_fails_half_way_says_so_and_can_be_repeated(shared_single, tmp_path, monkeypatch, capsys):

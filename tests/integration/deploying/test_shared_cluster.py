@@ -119,3 +119,32 @@ version: 1
     ]
     wrong = rk("apply", "-", *at, "--check", "--json", stdin=other.replace("shop.new", "new"), code=1)
     assert (wrong.stdout, "-:2: topic new is outside the scope" in wrong.stderr) == ("", True)
+
+
+async def test_an_outer_scope_spares_the_topics_of_a_team_with_only_prefixed_rights(new_cluster):
+    cluster = new_cluster(1, {"authorizer.class.name": AUTHORIZER, "allow.everyone.if.no.acl.found": "true"})
+    cluster.start()
+    await cluster.ready()
+    at = "--bootstrap-server", cluster.bootstrap, "--timeout-ms", 60_000
+
+    def apply(prefixes: str, topics: str, *options: str, code: int = 0) -> subprocess.CompletedProcess:
+        text = f"{{scope: {{prefixes: {prefixes}}}, topics: {{{topics}}}, version: 1}}"
+        return rk("apply", "-", *at, "--allow-topic-deletion", *options, stdin=text, code=code)
+
+    rights = """\
+acls:
+  - {principal: 'User:ANONYMOUS', allow: [describe, describe-configs], cluster: true}
+  - {principal: 'User:ANONYMOUS', allow: all, topic: shop., prefixed: true}
+  - {principal: 'User:other', allow: all, topic: '*'}
+version: 1
+"""
+    rk("apply", "-", *at, "--allow-lockout", stdin=rights)
+    assert apply("shop.pay.", "shop.pay.in: {}").stderr == ""
+    assert "does not record that this file owns the prefix other." in apply("other.", "").stderr
+    for options in ((), ("--dry-run",)):
+        refused = apply("shop.", "shop.cart: {}", *options, code=1).stderr
+        assert "another file has the scope shop.pay., and this one would delete topic shop.pay.in" in refused
+    assert rk("topic", "list", *at).stdout == "shop.pay.in\n"
+    assert apply("shop., except: shop.pay.", "").stdout == "Nothing to change.\n"
+    assert apply("[shop., shop.pay.]", "shop.pay.in: {}").stdout == "Nothing to change.\n"
+    assert apply("shop.", "").stdout.startswith("- topic shop.pay.in")

@@ -67,7 +67,7 @@ async def configuration(site):
         await site.vary("AlterConfigs", resources=configs(kind, resource, {valid: "5000"}))
 
 
-@story("CreateAcls DeleteAcls AlterClientQuotas AlterUserScramCredentials", rounds=16)
+@story("CreateAcls DeleteAcls AlterClientQuotas AlterUserScramCredentials SyncScopes", rounds=16)
 async def rights(site):
     name = site.values.any_name("user")
     await site.vary("CreateAcls", creations=acl(name))
@@ -82,7 +82,10 @@ async def rights(site):
         "AlterUserScramCredentials", upsertions=user | {"iterations": 4096, "salt": b"s", "salted_password": b"p"}
     )
     await site.read("DescribeUserScramCredentials")
+    await site.read("CheckPasswords", proofs=user)
     await site.vary("AlterUserScramCredentials", deletions=user)
+    await site.vary("SyncScopes", prefix=name, claimed=["topics", "users"], released=[])
+    await site.vary("SyncScopes", prefix=name, claimed=[], released=["topics"])
 
 
 def registration(site):

@@ -45,6 +45,7 @@ from raftkafka.model.api import (
     replicas,
     sasl,
     schedules,
+    scopes,
     scram,
     share_fetch,
     share_groups,
@@ -353,6 +354,14 @@ api(by_id(schedules.DescribeSchedules, schedules.SchedulePartition), "DESCRIBE T
 api(schedules.CancelScheduled(topic_id=id_of(FIRST), partition=0, offset=0), "DELETE TOPIC first")
 api(compiled_code.DescribeCompiledCode(), DESCRIBES)
 api(node_files.CheckNodeFiles(), DESCRIBES)
+api(scram.CheckPasswords(proofs=(scram.PasswordProof(name="bob", mechanism=1),)), ALTERS)
+controller_api(scopes.SyncScopes(), DESCRIBES, "DESCRIBE_CONFIGS CLUSTER")
+for request in (
+    scopes.SyncScopes(prefix=FIRST, claimed=("topics",)),
+    scopes.SyncScopes(prefix=FIRST, released=("acls",)),
+):
+    OWNS = "ALTER CLUSTER or CREATE CLUSTER or CREATE TOPIC first or ALTER_CONFIGS TOPIC first"
+    controller_api(request, DESCRIBES, "DESCRIBE_CONFIGS CLUSTER", OWNS)
 api(problems.DescribeProblems(with_names=False), DESCRIBES)
 api(replicas.DescribeReplicas(), DESCRIBES)
 api(tiers.DescribeTiers(topics=None), DESCRIBES)

@@ -1,7 +1,7 @@
 """Plans the changes of users. Layer 5, pure.
 
-A cluster reveals nothing about a password, so it cannot be compared. A password is read and set only for a new
-credential, or on request. Invariant: all credentials that a run sets for a user have the same password.
+A password is set for a new credential, and for the users that the caller names. Invariant: all credentials of a user
+then have the same password.
 """
 
 from __future__ import annotations
@@ -47,12 +47,12 @@ def plan_users(
         after = plan.resulting(before, user.mechanisms or before or dict.fromkeys(ScramMechanism, ITERATIONS_MIN))
         count += len(after)
         sets_password = name in resets or not after.items() <= before.items()
-        if not sets_password and (user.password_file or user.password_env):
-            plan.notes.append("existing users keep their passwords; --reset-password USER sets one again")
         try:
             password = password_of(name, user) if sets_password and not plan.only_compares else ""
         except ValueError as error:
-            plan.refuse(user.line, f"user {name} needs a password: {error}")
+            keeps = name in existing and after.items() <= before.items() and (user.password_file or user.password_env)
+            other = "; without password-file and password-env, it keeps the one that it has" if keeps else ""
+            plan.refuse(user.line, f"user {name} needs a password: {error}{other}")
             continue
         if sets_password or after != before:
             removed = tuple([each for each in before if each not in after])

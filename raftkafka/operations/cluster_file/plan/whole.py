@@ -10,11 +10,12 @@ from raftkafka.model.rights import USER_PREFIX
 from raftkafka.operations.cluster_file.connection import Operator
 from raftkafka.operations.cluster_file.contents import Contents
 from raftkafka.operations.cluster_file.plan.access import plan_acls, plan_quotas
-from raftkafka.operations.cluster_file.plan.changes import Plan, Step
+from raftkafka.operations.cluster_file.plan.changes import Change, Plan, Step
 from raftkafka.operations.cluster_file.plan.lockout import check_own_rights
 from raftkafka.operations.cluster_file.plan.quota_lockout import check_own_quotas
 from raftkafka.operations.cluster_file.plan.topics import plan_groups, plan_topics
 from raftkafka.operations.cluster_file.plan.users import PasswordOf, plan_users
+from raftkafka.operations.cluster_file.scope import Prefixes
 from raftkafka.operations.cluster_file.state import State
 from raftkafka.security.acls import Rights
 from raftkafka.settings.topics.retention import BrokerConfigs
@@ -28,9 +29,11 @@ def plan_of(
     *,
     password_of: PasswordOf,
     resets: Collection[str] = (),
+    stored: Prefixes | None = None,
     keeps_unlisted: bool = False,
     only_compares: bool = False,
 ) -> Plan:
+    """`resets` are the users that get their password again. `stored` are the prefixes of all files, if they are known."""
     plan = Plan(scope=wanted.scope, keeps_unlisted=keeps_unlisted, only_compares=only_compares)
     existing = state.contents
     settings = [each for each in brokers.values() if each is not None]
@@ -52,6 +55,7 @@ def plan_of(
     for name in resets:
         if name not in (wanted.users or {}):
             plan.refuse(0, f"--reset-password names the user {name}, which the file does not list")
+    _spare_inner_scopes(plan, stored or {})
     if only_compares:
         return plan  # the rest asks whether this operator could make the changes
     deletes_topics = any(each.step is Step.DELETE_TOPICS for each in plan.changes)
@@ -64,6 +68,22 @@ def plan_of(
             rights_of = partial(Rights, super_users=supers, allow_without_acls=is_open)
             check_own_rights(plan, wanted, set(existing.acls), operator.user, rights_of)
     return plan
+
+
+def _spare_inner_scopes(plan: Plan, stored: Prefixes) -> None:
+    """Refuse to delete what another file owns. Skipping it instead would leave an ACL that the operator takes for revoked."""
+    foreign: dict[str, list[Change]] = {}
+    changes, plan.changes = plan.changes, []
+    for change in changes:
+        prefix = plan.scope.inner_prefix(*change.item, stored) if change.text.startswith("-") else None
+        (plan.changes if prefix is None else foreign.setdefault(prefix, [])).append(change)
+    for prefix, (first, *others) in foreign.items():
+        plan.add_conflict(
+            0,
+            f"another file has the scope {prefix}, and this one would delete {first.text[2:]}"
+            f"{f' and {len(others)} more' if others else ''}: add the prefix to `except` of this file's scope, or to "
+            "`prefixes` to take it over",
+        )
 
 
 def _is(configs: Mapping[str, str], key: str, value: str) -> bool:

@@ -6,14 +6,16 @@ import re
 
 import pytest
 
+from raftkafka.model.api.scopes import SECTIONS
 from raftkafka.model.features import SUPPORTED
 from raftkafka.operations.cluster_file.connection import Operator
 from raftkafka.operations.cluster_file.contents import MistakesError
 from raftkafka.operations.cluster_file.plan.changes import Guard
 from raftkafka.operations.cluster_file.plan.whole import plan_of
 from raftkafka.operations.cluster_file.reading import read, scope_of
-from raftkafka.operations.cluster_file.scope import SECTIONS, why_not_prefix
+from raftkafka.operations.cluster_file.scope import in_all_sections, why_not_prefix
 from raftkafka.operations.cluster_file.state import State
+from raftkafka.operations.cluster_file.stored_scopes import updates
 from raftkafka.operations.cluster_file.writing import write
 from tests.support.paths import ROOT
 
@@ -200,3 +202,53 @@ def test_the_limits_that_a_schedule_has_inherited_are_no_drift(shape, changes):
 def test_a_schedule_is_in_the_scope_of_its_target():
     scopes = {name: read(f"{text}version: 1".encode()).scope for name, text in SCOPES.items()}
     assert [name for name, each in scopes.items() if each.holds("topics", "__schedule.shop.mails")] == ["shop"]
+
+
+PAY = in_all_sections(["shop.", "shop.pay."])
+
+
+@pytest.mark.parametrize(
+    ("item", "none"),
+    [
+        ("topics: {shop.pay.in: {}}", "topics: {}"),
+        ("topics: {__schedule.shop.pay.in: {}}", "topics: {}"),
+        ("groups: {shop.pay.app: {configs: {consumer.session.timeout.ms: 50000}}}", "groups: {}"),
+        (f"users: {{shop.pay.app: {USER}}}", "users: {}"),
+        ("acls: [{principal: 'User:a', allow: read, topic: shop.pay., prefixed: true}]", "acls: []"),
+        ("acls: [{principal: 'User:a', deny: read, topic: shop.pay.in}]", "acls: []"),
+        ("quotas: [{user: shop.pay.app, producer_byte_rate: 1}]", "quotas: []"),
+    ],
+)
+def test_a_file_does_not_delete_in_a_longer_prefix_of_another_file(item, none):
+    def outcome(scope, **options):
+        plan = planned(item, f"{scope}\n{none}", **{"stored": PAY} | options)
+        return len(plan.changes), ["scope shop.pay., and" in text for _, text in [*plan.mistakes, *plan.conflicts]]
+
+    for outer in ("scope: {prefixes: shop.}", ""):
+        assert outcome(outer) == outcome(outer, only_compares=True) == (0, [True])
+        assert outcome(outer, keeps_unlisted=True) == (0, [])
+        assert outcome(outer, stored=in_all_sections(["shop.payroll."])) == (1, [])
+    assert outcome("scope: {prefixes: shop., except: shop.pay.}") == (0, [])
+    assert outcome("scope: {prefixes: shop.pay.}") == outcome("scope: {prefixes: [shop., shop.pay.]}") == (1, [])
+
+
+def test_a_prefix_counts_only_in_its_section_and_only_for_deletions():
+    outer = "scope: {prefixes: shop.}\n"
+    assert planned("topics: {shop.pay.in: {}}", outer + "topics: {}", stored={"users": ("shop.pay.",)}).changes
+    assert planned("topics: {}", outer + "topics: {shop.pay.in: {}}", stored=PAY).changes
+
+
+@pytest.mark.parametrize(
+    ("scope", "expected"),
+    [
+        ("{prefixes: ''}", {}),
+        ("{prefixes: shop.}", {}),
+        ("{prefixes: a.}", {"a.": (["topics", "acls"], [])}),
+        ("{prefixes: {acls: a., users: b.}}", {"a.": (["acls"], [])}),
+        ("{prefixes: [shop., shop.pay.]}", {"shop.pay.": ([], ["topics", "acls"])}),
+        ("{prefixes: [shop., shop.new.]}", {}),
+        ("{prefixes: [shop., shop.pay.], except: shop.p}", {}),
+    ],
+)
+def test_a_run_stores_the_prefixes_of_its_sections_and_releases_those_that_it_takes_over(scope, expected):
+    assert updates(read(f"{{scope: {scope}, topics: {{}}, acls: [], version: 1}}".encode()), PAY) == expected
