@@ -19,6 +19,7 @@ EDITED = {
         f"{LATENCY}: {each}": "it runs on another topic, because one with other records is refused"
         for each in ("document", "exit code", *LATENCY_FIELDS)
     },
+    "Admin.delete_topics(names)": "it also takes described topics",
     "max.connection.creation.rate takes at least": "it also takes 0, as in Kafka",
     "max.connections takes at least": "it also takes 0, as in Kafka",
     "max.connections.per.ip takes at least": "it also takes 0, as in Kafka",
