@@ -75,6 +75,8 @@ racks:
 # Access from outside of Kubernetes, through one Service for each pod and one for bootstrapping.
 external:
   enabled: false
+  # Admit clients from outside that do not log in. Each of them can then read, write and delete everything.
+  allowAnonymous: false
   # NodePort or LoadBalancer.
   type: NodePort
   # The name under which clients reach a pod; {id} stands for its ordinal. Default for NodePort: its machine's address.

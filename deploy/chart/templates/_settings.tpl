@@ -70,6 +70,13 @@
   {{- $_ := set $settings $key $value -}}
 {{- end -}}
 
+{{- if and .Values.external.enabled (not .Values.external.allowAnonymous) (not .Values.users.existingSecret) -}}
+  {{- $clientAuth := get $settings "listener.name.external.ssl.client.auth" | default (get $settings "ssl.client.auth") -}}
+  {{- if not (and $tls (eq (toString $clientAuth | lower) "required")) -}}
+    {{- fail "external.enabled would let every program that reaches the Services read, write and delete; set users.existingSecret, or external.allowAnonymous=true if that is meant" -}}
+  {{- end -}}
+{{- end -}}
+
 {{- range $key, $value := merge $settings $fixed }}
 {{ $key }}={{ include "raftkafka.settingValue" (list $value) }}
 {{- end }}

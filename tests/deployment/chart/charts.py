@@ -42,6 +42,7 @@ VALUES: Final[dict[str, dict[str, Any]]] = {
         "persistence": {"size": "1Ti", "storageClass": "fast"},
         "external": {
             "enabled": True,
+            "allowAnonymous": True,
             "type": "LoadBalancer",
             "host": "kafka-{id}.example.com",
             "sourceRanges": ["192.0.2.0/24"],

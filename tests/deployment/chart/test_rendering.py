@@ -99,8 +99,18 @@ def test_config_overrides_defaults_with_values_of_any_type():
     ],
 )
 def test_the_external_address_of_a_pod(external, advertised, tmp_path):
-    listener = settings_of({"external": {"enabled": True, **external}}, tmp_path, 2).advertised_listeners[1]
+    listener = settings_of(
+        {"external": {"enabled": True, "allowAnonymous": True, **external}}, tmp_path, 2
+    ).advertised_listeners[1]
     assert (listener.host, listener.port) == advertised
+
+
+def test_client_certificates_are_a_login_for_external_access(tmp_path):
+    values = {"external": {"enabled": True}, "tls": {"existingSecret": "tls"}}
+    config = {"ssl.client.auth": "required"}
+    assert settings_of({**values, "config": config}, tmp_path).listeners[1].name == "EXTERNAL"
+    with pytest.raises(AssertionError, match="allowAnonymous"):
+        rendered({**values, "config": {**config, "listener.name.external.ssl.client.auth": "none"}})
 
 
 @pytest.mark.parametrize(("name", "scheme", "port"), [("secure", "HTTPS", 8081), ("large", "HTTP", 80)])
@@ -146,7 +156,10 @@ def test_nothing_takes_the_pod_of_the_hook_for_a_node():
         ({"schemaRegistry": {"enabled": True, "port": 9092}}, "schemaRegistry"),
         ({"replicas": 2, "config": {"default.replication.factor": 3}}, "needs at least that many replicas"),
         ({"users": {"superUsers": ["admin"]}}, "needs users.existingSecret"),
-        ({"external": {"enabled": True, "type": "LoadBalancer"}}, "external.host must name"),
+        ({"external": {"enabled": True}}, "set users.existingSecret, or external.allowAnonymous=true"),
+        ({"external": {"enabled": True}, "tls": {"existingSecret": "tls"}}, "external.allowAnonymous"),
+        ({"external": {"enabled": True}, "config": {"ssl.client.auth": "required"}}, "external.allowAnonymous"),
+        ({**SECURE, "external": {"enabled": True, "type": "LoadBalancer"}}, "external.host must name"),
         ({**SECURE, "metrics": MONITORED}, "metrics.user must name"),
     ],
 )
