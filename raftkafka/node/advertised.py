@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import re
 import socket
 from collections.abc import Sequence
+from typing import Final
 
 from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
 from raftkafka.settings.values import Listener, Settings
+
+_CONTAINER_ID: Final = re.compile(r"[0-9a-f]{12}")
+"""The host name that Docker and Podman draw for each new container."""
 
 
 def advertised(settings: Settings, ports: Sequence[int]) -> tuple[ListenerEndpoint, ...]:
@@ -19,6 +24,13 @@ def endpoint_of(settings: Settings, listener: Listener, port: int) -> ListenerEn
     given = {each.name: each for each in settings.advertised_listeners}
     shown = given.get(listener.name) or Listener(name=listener.name, host=listener.host, port=0)
     return ListenerEndpoint(name=shown.name, host=_reachable(shown.host), port=shown.port or port)
+
+
+def lasting_address(settings: Settings) -> str:
+    """The address of the first listener, without the parts that an ordinary restart changes."""
+    listener = settings.listeners[0]
+    endpoint = endpoint_of(settings, listener, listener.port)
+    return f"{'' if _CONTAINER_ID.fullmatch(endpoint.host) else endpoint.host}:{endpoint.port}"
 
 
 def _reachable(host: str) -> str:

@@ -14,6 +14,8 @@ from raftkafka.model.tiers import Claim
 
 TOKENS_KEPT: Final = 4096
 """With a renewal every 30 s, these cover 34 hours."""
+MOVED: Final = "moved-"
+"""Begins the token with which a controller that may be a copy has replaced its original's."""
 
 
 class ClaimAdvice:
@@ -23,10 +25,14 @@ class ClaimAdvice:
         """`takeover` is the node's value of `object.store.takeover`."""
         self.takeover = takeover
         self._own_tokens: deque[str] = deque(maxlen=TOKENS_KEPT)
+        self._has_moved = False
 
     def note(self, claim: Claim) -> None:
         """Remember the token that the metadata has now."""
-        if claim.token and (not self._own_tokens or self._own_tokens[-1] != claim.token):
+        self._has_moved = claim.token.startswith(MOVED)
+        if self._has_moved:
+            self._own_tokens.clear()  # They may be those of an original that still runs.
+        elif claim.token and (not self._own_tokens or self._own_tokens[-1] != claim.token):
             self._own_tokens.append(claim.token)
 
     def is_own(self, token: str) -> bool:
@@ -49,6 +55,13 @@ class ClaimAdvice:
             return (
                 f"{url} is missing; all nodes need the same object.store.url, and it must have the cluster's objects; "
                 f"if only that object is lost, run `{COMMAND} --keep`, or set object.store.takeover=keep:{MISSING}"
+            )
+        if self._has_moved:
+            return (
+                f"this cluster only reads its object store, because its controller has started in another directory or at "
+                f"another address, and may be a copy; a rehearsal needs no change; only if no original will run again, run "
+                f"`{COMMAND} --keep`, or set object.store.takeover=keep:{token}; if the original has run since the copy "
+                f"was made, choose --adopt, or adopt:{token}; first read in the runbook object-store what each deletes"
             )
         if self.is_own(token):
             return outdated_copy(url, "`rk cluster status` has the controller's remedy")

@@ -7,6 +7,9 @@ next. The other finds an unknown token, and then commits no upload and deletes n
 
 The claim in the metadata also has the previous token, because the store has that one until the swap is done. A fresh copy
 knows both, so a node that runs alone first watches for a running original (`token_watch.py`).
+
+The copy of a stopped node finds its original's token unchanged. So a controller whose directory or address has changed *gives up*
+the token: it commits one that no store has. The cluster then reads its objects until an operator orders a takeover.
 """
 
 from __future__ import annotations
@@ -16,12 +19,12 @@ import logging
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from random import Random
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, Protocol
 
 from raftkafka.broker.controller.queue import Decide
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.object_store.claim_advice import ClaimAdvice
+from raftkafka.broker.object_store.claim_advice import MOVED, ClaimAdvice
 from raftkafka.broker.object_store.token_watch import TokenWatch, signed
 from raftkafka.metadata.commands import Command, SetClaim
 from raftkafka.metadata.decide import Decision
@@ -47,6 +50,19 @@ SWAP_WAITS_S: Final = (0.1, 0.5, 2.0)
 """A node that finds the previous token in the store reads it again after these pauses, because the swap may be on its way."""
 
 
+class Home(Protocol):
+    """The directory and the address of a node."""
+
+    @property
+    def has_moved(self) -> bool:
+        """Whether they differ from those that the node's files record, so that the node may be a copy."""
+        ...
+
+    def settle(self) -> None:
+        """Record the present ones."""
+        ...
+
+
 class _Verdict(NamedTuple):
     """What this node has learned about the ownership as the controller. It holds for one controller epoch."""
 
@@ -70,12 +86,13 @@ class Owner:
         interval_s: float = CHECK_S,
         place: Callable[[], str] = str,
         must_watch: Callable[[], bool] = lambda: False,
+        home: Home | None = None,
     ) -> None:
         """`submit` commits a decision through Raft, and raises ApiError unless this node is the controller.
 
         `write_gap_s` is the least time between two writes of the object `owner` by this node, and `interval_s` the time
         between two renewals. `place` signs this node's tokens. `must_watch` tells whether it would be elected even as the
-        copy of a running node.
+        copy of a running node. A node without a `home` never moves.
         """
         self._store = store
         self._metadata = metadata
@@ -94,6 +111,8 @@ class Owner:
         """Why the last check of the store has failed, or None."""
         self._place = place
         self._must_watch = must_watch
+        self._home = home
+        self._is_settled = asyncio.Event()
         self._written_token: str | None = None
         self.watch = TokenWatch(interval_s)
         self.advice = ClaimAdvice(takeover)
@@ -101,6 +120,17 @@ class Owner:
         """How often this node has found an unknown token as the controller. Each time, the store may be another one."""
         self._refusals: dict[tuple[int, str], str] = {}
         """What replaces the general advice, for at most one controller epoch and token."""
+
+    @property
+    def has_moved(self) -> bool:
+        """Whether this node may be a copy that still knows its original's token."""
+        return self._home is not None and self._home.has_moved
+
+    def settle(self) -> None:
+        """Call this once this node's move cannot take the objects from an original."""
+        if self._home is not None:
+            self._home.settle()
+        self._is_settled.set()
 
     # On the controller
 
@@ -172,7 +202,16 @@ class Owner:
         """Write the object `owner` again if it is missing. The next renewal shows whether another cluster was faster."""
         await self._swap(claim, None)
 
+    async def _give_up_token_if_moved(self) -> None:
+        claim = self._metadata.image.claim
+        # A token that `rk rebuild begin` or an earlier controller has given up is not alphanumeric.
+        if self.has_moved and claim.prefix and claim.token.isalnum():
+            unknown = Claim(prefix=claim.prefix, token=f"{MOVED}{self.new_token()}", previous=MOVED)
+            await self.set_claim(unknown, replaces=claim.token)
+        self.settle()
+
     async def _replace_token(self, epoch: int) -> None:
+        await self._give_up_token_if_moved()
         if not self._metadata.image.claim.prefix:
             await self.set_claim(Claim(prefix=self.new_token(), token=self.new_token()), replaces="")
         old = self._metadata.image.claim
@@ -256,6 +295,8 @@ class Owner:
         renewal no upload is committed, so each would be repeated. The result is reused for a while, so a call before each
         upload is cheap.
         """
+        if self.has_moved:
+            await runner.idle(self._is_settled.wait())
         await self.watch.until_released()
         failure = self._renewal_failure()
         if failure is not None and self.why_not() is not None:

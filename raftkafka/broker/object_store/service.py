@@ -21,7 +21,7 @@ from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.object_store.garbage_collection import GarbageCollector
 from raftkafka.broker.object_store.local_starts import local_starts
 from raftkafka.broker.object_store.objects import Objects
-from raftkafka.broker.object_store.ownership import UNCONFIRMED, Owner
+from raftkafka.broker.object_store.ownership import UNCONFIRMED, Home, Owner
 from raftkafka.broker.object_store.takeover import TakeoverRefusedError, propose, take_over
 from raftkafka.broker.object_store.takeover_orders import TakeoverOrders
 from raftkafka.broker.requests.services import Services
@@ -60,6 +60,7 @@ class StoreService(Service):
         random: Random,
         place: Callable[[], str] = str,
         may_be_live_copy: bool = False,
+        home: Home | None = None,
     ) -> None:
         """`place` tells this node from its copies, as `token_watch.py` describes.
 
@@ -84,6 +85,7 @@ class StoreService(Service):
             place=place,
             # With several voters, the token is usually another voter's. A copy of one of them is not elected.
             must_watch=lambda: may_be_live_copy and len(services.consensus.voters()) <= 1,
+            home=home,
         )
         self.owner.advice.note(metadata.image.claim)
         self.orders = TakeoverOrders(self.owner, settings)
@@ -98,6 +100,7 @@ class StoreService(Service):
         self._controller = services.controller
         self._consensus = services.consensus
         self._metadata = metadata
+        self._is_current = services.is_current
         self._local_starts = partial(local_starts, services)
         grace_s = settings.delete_delay_ms / 1000
         self._collection_pause_s = min(grace_s / COLLECTIONS_PER_GRACE, COLLECTION_PAUSE_MAX_S)
@@ -117,6 +120,8 @@ class StoreService(Service):
 
     def start(self) -> None:
         """Start the loops. The node does not wait for the probe, because its local logs need no store."""
+        if not self.owner.has_moved:
+            self.owner.settle()
         self._tasks.start(TaskKind.TIER_PROBE, self._probe)
         self._tasks.start(TaskKind.TIER_CLAIM, self._keep_claim)
         self._tasks.start(TaskKind.TIER_SWEEP, self._keep_collecting)
@@ -132,6 +137,9 @@ class StoreService(Service):
     def _on_change(self, image: Image, changes: Changes) -> None:
         """Have the claim renewed at once when the store is first needed, and when the controller or the order changes."""
         self.owner.advice.note(image.claim)
+        # Another controller has registered this node. If that one is a copy too, it gives up the token at its election.
+        if self._is_current() and not (self._consensus.is_leader and image.claim.prefix):
+            self.owner.settle()
         if changes.broker_configs and self.orders.note(image):
             self._claim_is_due.set()
         if not self._is_needed:

@@ -18,6 +18,7 @@ from raftkafka.broker.requests.services import Services
 from raftkafka.broker.tiering.service import Tiering
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.text_files import text_of
+from raftkafka.node.home import RecordedHome
 from raftkafka.node.parts.given import Given
 from raftkafka.ports.object_store import ObjectStore
 from raftkafka.settings.values import ObjectStoreSettings
@@ -35,8 +36,15 @@ def build_tiering(
         opened.belong_to(lambda: services.store.image.claim)
     random = given.new_random()
     place = cache(partial(_place, given))  # A new node creates its Raft directory later.
+    home = RecordedHome(given.settings, given.disk, given.raft_directory) if isinstance(given.disk, OsDisk) else None
     store = StoreService(
-        services, opened, log=lambda: live.log, random=random, place=place, may_be_live_copy=not was_shut_down
+        services,
+        opened,
+        log=lambda: live.log,
+        random=random,
+        place=place,
+        may_be_live_copy=not was_shut_down,
+        home=home,
     )
     services.controller.add(store)
     return store, Tiering(services, store, random=random)

@@ -22,8 +22,8 @@ async def upload(cluster, numbers):
         await until_remote(admin, TopicPartition("t", 0), numbers.stop)
 
 
-async def tiering(new_cluster, properties):
-    cluster = new_cluster(1, properties)
+async def tiering(new_cluster, properties, nodes=1):
+    cluster = new_cluster(nodes, properties)
     cluster.start()
     await cluster.ready()
     async with Admin(cluster.bootstrap) as admin:
@@ -52,6 +52,8 @@ async def test_a_copy_gets_the_store_only_by_the_command_and_after_its_original_
     original.kill(1)  # Its files are then those of a running node.
     copy = new_cluster(1, {**properties, "remote.log.manager.task.interval.ms": "3600000"})
     shutil.copytree(original.place(1).directory, copy.place(1).directory, dirs_exist_ok=True)
+    # Without this file, it is like a clone of the whole machine, which has not moved.
+    (copy.place(1).directory / "__cluster_metadata" / "home").unlink()
     copy.start()
     await copy.ready()
     await eventually(lambda: "may be the copy" in copy.node_log(1), "the copy watches the token")
@@ -85,17 +87,43 @@ async def test_a_copy_gets_the_store_only_by_the_command_and_after_its_original_
     assert [int(value) for _, value in (await copy.read_all("t"))[0]] == list(range(60))
 
 
-async def test_a_node_that_moves_after_a_graceful_shutdown_does_not_wait(new_cluster, tmp_path):
-    properties = {**with_store(tmp_path / "store"), "backup.enable": "true"}
-    before = await tiering(new_cluster, properties)
-    await before.stop()
-    moved = new_cluster(1, {**properties, "remote.log.manager.task.interval.ms": "3600000"})
-    shutil.copytree(before.place(1).directory, moved.place(1).directory, dirs_exist_ok=True)
-    moved.start()
-    await moved.ready()
-    async with Admin(moved.bootstrap) as admin:
-        assert (await admin.save_backup()).is_complete
-    assert "may be the copy" not in moved.node_log(1)
+@pytest.mark.timeout(400)
+@pytest.mark.parametrize("nodes", [1, 3])
+async def test_the_copy_of_a_stopped_cluster_only_reads_until_the_command(new_cluster, tmp_path, nodes):
+    properties = {**with_store(store := tmp_path / "store"), "backup.enable": "true", "backup.interval.ms": "500"}
+    cluster = await tiering(new_cluster, properties, nodes)
+    await cluster.stop()
+    before = {each: each.read_bytes() for each in store.glob("*/**/*") if each.is_file()}
+    for place in cluster.places:
+        shutil.copytree(place.directory.rename(f"{place.directory}.original"), place.directory)
+
+    for _ in range(2):  # A restart does not end it.
+        cluster.start()
+        await cluster.ready()
+        await until_reported(cluster, "only reads its object store")
+        assert len((await cluster.read_all("t"))[0]) == 20
+        await cluster.stop()
+    assert {each: each.read_bytes() for each in store.glob("*/**/*") if each.is_file()} == before
+
+    cluster.start()
+    await cluster.ready()
+    await until_reported(cluster, "only reads its object store")
+    assert "owns its objects now" in await take_over(cluster, "--keep")
+    await cluster.stop()
+    cluster.start()
+    await cluster.ready()
+    await upload(cluster, range(20, 30))
+
+
+async def test_voters_that_move_one_at_a_time_keep_the_store(new_cluster, tmp_path):
+    cluster = await tiering(new_cluster, with_store(tmp_path / "store"), 3)
+    for place in cluster.places:
+        await cluster.stop(place.node_id)
+        shutil.copytree(place.directory.rename(f"{place.directory}.old"), place.directory)
+        cluster.start(place.node_id)
+        await cluster.ready()
+        await cluster.wait_isr_full("t")
+    await upload(cluster, range(20, 30))
 
 
 async def test_a_takeover_that_loses_records_needs_the_waiver_of_its_refusal(new_cluster, tmp_path):

@@ -5,6 +5,7 @@ from dataclasses import replace
 from functools import partial
 from random import Random
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -12,9 +13,12 @@ from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.object_store.ownership import CHECK_AGAIN_S, CHECK_S, UNCONFIRMED, Owner
+from raftkafka.broker.object_store.service import StoreService
+from raftkafka.metadata.image import Image
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.tiers import NO_CLAIM, Claim
 from raftkafka.ports.object_store import StoreError
+from raftkafka.settings.values import LogSettings, Settings
 from tests.support.stores.memory_store import MemoryStore
 
 CLAIM = Claim(prefix="p", token="current", previous="previous")
@@ -303,3 +307,55 @@ async def test_a_restart_in_the_same_place_and_an_election_do_not_wait(place, mu
     _, successor = await original_and_other(place, must_watch=must_watch)
     await asyncio.wait_for(successor.owner.renew(), 1)
     assert successor.owner.why_not() is None
+
+
+class Moved:
+    """The home of a node that has started in another directory."""
+
+    has_moved = True
+
+    def settle(self):
+        self.has_moved = False
+
+
+async def test_a_controller_that_has_moved_gives_up_the_token_for_its_whole_cluster():
+    copy = Cluster(home=(home := Moved()))
+    copy.owner.advice.note(CLAIM)
+    upload = asyncio.create_task(refusal(copy.owner.check_store()))
+    await asyncio.sleep(CHECK_S)
+    assert not upload.done()
+    assert await refusal(copy.owner.renew())
+    assert await upload
+    assert (copy.stored, home.has_moved) == ("current", False)
+    successor = Cluster(claim=copy.image.claim)
+    assert await refusal(successor.owner.renew())
+
+    copy.owner.advice.note(copy.image.claim)
+    assert "only reads its object store" in await refusal(copy.owner.renew())
+    assert not copy.owner.advice.is_own("current"), "a takeover must watch for the original"
+
+
+async def test_a_node_stays_moved_until_the_token_is_given_up():
+    copy = Cluster(home=(home := Moved()))
+    copy.owner.commit = lambda _: asyncio.sleep(0)
+    with pytest.raises(ApiError):
+        await copy.owner.renew()
+    assert home.has_moved
+
+
+async def test_a_cluster_without_objects_may_move():
+    cluster = Cluster("", NO_CLAIM, home=(home := Moved()))
+    await cluster.owner.renew()
+    assert (cluster.owner.why_not(), home.has_moved) == (None, False)
+
+
+@pytest.mark.parametrize(
+    ("is_current", "is_leader", "settles"), [(True, False, True), (False, False, False), (True, True, False)]
+)
+async def test_a_moved_node_settles_once_another_controller_has_registered_it(is_current, is_leader, settles):
+    services = Mock(settings=Settings(), is_current=lambda: is_current, consensus=Mock(is_leader=is_leader))
+    services.store.image = image = replace(Image.empty(), claim=CLAIM)
+    services.clock = SimpleNamespace(now_ms=int)
+    StoreService(services, MemoryStore(), log=LogSettings, random=Random(0), home=(home := Moved()))
+    services.store.subscribe.call_args.args[0](image, Mock(broker_configs=()))
+    assert home.has_moved != settles
