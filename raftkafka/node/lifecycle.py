@@ -315,7 +315,7 @@ class Node:
         except RaftKafkaError as error:
             self.fail(error)
             return
-        end_founding(self.settings)
+        end_founding(self.settings, self._disk, cluster_id)
         self._background.start(TaskKind.START, partial(self._tell_when_current, broker_epoch))
 
     async def _tell_when_current(self, broker_epoch: BrokerEpoch) -> None:

@@ -13,7 +13,8 @@ import logging
 import os
 import signal
 import sys
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from contextlib import closing
 from dataclasses import replace
 from logging.handlers import WatchedFileHandler
 from pathlib import Path
@@ -36,7 +37,8 @@ from raftkafka.model.escaping import printable
 from raftkafka.node.collector import Collector
 from raftkafka.node.descriptors import files_within, raise_limit, within_limit
 from raftkafka.node.disk_watchdog import DiskWatchdog
-from raftkafka.node.founding import with_founding
+from raftkafka.node.founding import with_founding, with_mark_file
+from raftkafka.node.founding_check import FoundingCheck
 from raftkafka.node.lifecycle import Node
 from raftkafka.node.lone_broker import as_only_broker
 from raftkafka.node.loop_errors import LoopErrors
@@ -74,13 +76,18 @@ def load_settings(path: str, overrides: Mapping[str, str] = MappingProxyType({})
     return with_secrets(loaded.settings)
 
 
-def run_broker(path: str, overrides: Mapping[str, str] = MappingProxyType({})) -> int:
-    """Run the node configured in `path` until SIGTERM or SIGINT, and return the exit code. `overrides` take precedence."""
+def run_broker(path: str, overrides: Mapping[str, str] = MappingProxyType({}), *, folder_lasts: bool = True) -> int:
+    """Run the node configured in `path` until SIGTERM or SIGINT, and return the exit code. `overrides` take precedence.
+
+    `folder_lasts` tells whether the next start finds what this one writes beside `path`.
+    """
     configure_logging()
     try:
         settings = load_settings(path, overrides)
     except ConfigurationError as error:
         return refuse(error)
+    if folder_lasts:
+        settings = with_mark_file(settings, path, overrides)
     origin = Origin(path=Path(path), overrides=tuple(overrides.items()))
     return run_settings(with_founding(replace(settings, origin=origin), os.environ))
 
@@ -147,6 +154,7 @@ async def _run(settings: Settings, disk: OsDisk, supervision: Supervision, along
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stop.set)
+    founding = FoundingCheck(settings, disk)
     node = Node(settings, disk=disk)
     loop.set_exception_handler(LoopErrors(node.task_failed))
     watchdog = DiskWatchdog(
@@ -155,9 +163,9 @@ async def _run(settings: Settings, disk: OsDisk, supervision: Supervision, along
         is_stopping=stop.is_set,
         on_blocked=supervision.blocked_by_disk,
     )
-    with supervision, watchdog:
+    with supervision, watchdog, closing(founding):
         supervision.starting()
-        await _until_named_or_stopped(settings, stop)
+        await _unless_stopped(_prepare(node, founding), stop)
         if stop.is_set():
             return
         await node.start()
@@ -166,27 +174,32 @@ async def _run(settings: Settings, disk: OsDisk, supervision: Supervision, along
             collector.start()
         supervision.ready(lambda: status_line(node))
         try:
-            await _until_stopped(node, stop, supervision, alongside)
+            await _until_stopped(node, stop, supervision, [founding.follow, *filter(None, [alongside])])
         finally:
             collector.stop()
 
 
-async def _until_named_or_stopped(settings: Settings, stop: asyncio.Event) -> None:
-    named, stopped = asyncio.create_task(wait_for_own_names(settings)), asyncio.create_task(stop.wait())
-    done, pending = await asyncio.wait({named, stopped}, return_when=asyncio.FIRST_COMPLETED)
+async def _prepare(node: Node, founding: FoundingCheck) -> None:
+    await wait_for_own_names(node.settings)
+    node.settings = await founding.settings_for_start()
+
+
+async def _unless_stopped(work: Coroutine[Any, Any, None], stop: asyncio.Event) -> None:
+    working, stopped = asyncio.create_task(work), asyncio.create_task(stop.wait())
+    done, pending = await asyncio.wait({working, stopped}, return_when=asyncio.FIRST_COMPLETED)
     for task in pending:
         task.cancel()
-    if named in done:
-        named.result()
+    if working in done:
+        working.result()
 
 
 async def _until_stopped(
-    node: Node, stop: asyncio.Event, supervision: Supervision, alongside: Alongside | None
+    node: Node, stop: asyncio.Event, supervision: Supervision, alongside: Sequence[Alongside]
 ) -> None:
     loop = asyncio.get_running_loop()
     stopped = loop.create_task(stop.wait())
     failed = loop.create_task(node.failure())
-    beside = loop.create_task(_beside(node, alongside))
+    beside = [loop.create_task(_beside(node, each)) for each in alongside]
     try:
         await asyncio.wait({stopped, failed}, return_when=asyncio.FIRST_COMPLETED)
         if failed.done():
@@ -194,16 +207,16 @@ async def _until_stopped(
     finally:
         stopped.cancel()
         failed.cancel()
-        beside.cancel()
+        for task in beside:
+            task.cancel()
         stop.set()  # also after a failure, so that the watchdog limits this stop
         supervision.stopping()
         await node.stop()
 
 
-async def _beside(node: Node, alongside: Alongside | None) -> None:
+async def _beside(node: Node, alongside: Alongside) -> None:
     try:
-        if alongside is not None:
-            await alongside(node)
+        await alongside(node)
     except Exception as error:  # noqa: BLE001 - `Node.failure` raises it again
         node.fail(error)
 

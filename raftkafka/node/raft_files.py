@@ -129,7 +129,7 @@ def remedy_without_voters(settings: Settings) -> str:
         command = f"run `rk backup restore --from {shell_word(settings.object_store.url)}`"
     else:
         command = "import the logs with `rk log adopt`, unless you have a backup to restore"
-    return f"move the node's directories away, start it empty, and {command}; see {DAMAGE_RUNBOOK}"
+    return f"move the node's directories away, start it with cluster.found.again=1, and {command}; see {DAMAGE_RUNBOOK}"
 
 
 # Choosing among several directories

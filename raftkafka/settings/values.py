@@ -127,6 +127,7 @@ class ControllerSettings:
     auto_balance_absence_ms: int = 900_000  # cluster.auto.balance.absence.ms (ours)
     balance_throttled_rate: int = 50 << 20  # cluster.balance.throttled.rate (ours), in bytes per second
     founding: Founding = Founding.WITH_MAJORITY  # see node/founding.py
+    founding_objection: str = ""  # why this node founds no cluster, whatever `founding` says
 
     @property
     def returns_votes(self) -> bool:
@@ -356,6 +357,9 @@ class Settings:
 
     origin: Origin | None = None  # None: the next start does not depend on a file
     founding_file: Path | None = None  # see node/founding.py
+    mark_file: Path | None = None  # see node/cluster_marks.py; None: the settings have no lasting folder
+    is_disposable: bool = False  # a container without a volume, which leaves no marks
+    found_again: int = 0  # cluster.found.again; 0: no order
     node_id: NodeId = NodeId(1)  # broker.id / node.id
     rack: str | None = None  # broker.rack
     machine: str | None = None  # broker.machine (ours)

@@ -113,7 +113,7 @@ class RaftConsensus:
         self._guard = HistoryGuard(
             history=history or OwnHistory(), landmarks_in=landmarks_in, network=self._network, quorum=self._quorum
         )
-        self._founding = FoundingGuard(settings.founding, self._quorum)
+        self._founding = FoundingGuard(settings.founding, self._quorum, settings.founding_objection)
         self._own_vote: OwnVote = OwnVote(
             quorum=self._quorum,
             is_in_settings=any(each.node_id == node_id for each in voters),
@@ -236,6 +236,10 @@ class RaftConsensus:
     def _running_core(self) -> RaftCore | None:
         parts = self._running_parts()
         return None if parts is None else parts.core
+
+    def object_to_founding(self, objection: str) -> None:
+        """Replace the `founding_objection` of the settings."""
+        self._founding.objection = objection
 
     def request_snapshot(self) -> None:
         core = self._running_core()

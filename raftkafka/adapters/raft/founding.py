@@ -26,8 +26,10 @@ LISTEN_S: Final = 4.0
 class FoundingGuard:
     """What the other voters have reported since this node started. Times are loop times in seconds."""
 
-    def __init__(self, founding: Founding, quorum: Quorum) -> None:
+    def __init__(self, founding: Founding, quorum: Quorum, objection: str = "") -> None:
         self._founding = founding
+        self.objection = objection
+        """While this is not empty, the node founds no cluster, and tells the operator this reason."""
         self._quorum = quorum
         self._reported: set[NodeId] = set()
         self._members: set[NodeId] = set()
@@ -59,7 +61,7 @@ class FoundingGuard:
         """Whether this node may ask for or grant a pre-vote for an empty log."""
         if self._listens_since is None:
             self._listens_since = now
-        if self._founding is Founding.NEVER or self._members:
+        if self._founding is Founding.NEVER or self.objection or self._members:
             return False
         return self._reported.issuperset(self._quorum.others) or now - self._listens_since >= LISTEN_S
 
@@ -72,9 +74,9 @@ class FoundingGuard:
             )
         if self._founding is Founding.WITH_ALL:
             return "a new cluster needs all voters, each newly installed"
-        if self._founding is not Founding.NEVER:
+        if self._founding is not Founding.NEVER and not self.objection:
             return None
         # A node that joins is empty too. Only a majority without data points to the disks.
         if self._quorum.is_majority({*self._reported, *self._quorum.own}):
-            return "this node has no data, and founds no second cluster: is its disk mounted?"
+            return self.objection or "this node has no data, and founds no second cluster: is its disk mounted?"
         return "this node has no data, and looks for its cluster"

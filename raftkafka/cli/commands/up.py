@@ -70,6 +70,7 @@ _PORT: Final = click.IntRange(1, 65_000)
     show_default=True,
     help="Registry port of the first node; implies --schema-registry.",
 )
+@click.option("--found-again", is_flag=True, help="Begin an empty cluster, after all nodes have lost their data.")
 def up(
     nodes: int | None,
     data_dir: Path,
@@ -79,6 +80,7 @@ def up(
     load: str | None = None,
     schema_registry: bool | None = None,
     schema_registry_port: int = 8081,
+    found_again: bool = False,
 ) -> int:
     """Run a cluster on loopback until Ctrl-C, a process per node.
 
@@ -96,6 +98,7 @@ def up(
         with_registry,
         without_data,
     )
+    from raftkafka.operations.local.lost_data import founding_order
     from raftkafka.operations.local.processes import Children
     from raftkafka.operations.local.status import StatusLine
     from raftkafka.operations.local.supervisor import Supervisor
@@ -129,10 +132,11 @@ def up(
     if (taken := port_in_use(places)) is not None:
         raise StartupError(f"port {taken} is in use; choose others with {options}")
     empty = without_data(places[:there])
+    order = founding_order(directory, places, founds_again=found_again)
     _remove_given_up_load(directory, places)
     voters = voters_in(directory) if there else frozenset(place.node_id for place in places)
     more = partial(security.properties, directory, nodes=len(places)) if secure else _nothing
-    prepare(directory, places, voters=voters, more=more, has_store=True, keeps_edits=True)
+    prepare(directory, places, voters=voters, more=more, order=order, has_store=True, keeps_edits=True)
     for place in empty:
         say(f"node {place.node_id} starts empty, because {place.directory} has no data")
     if secure:
@@ -149,6 +153,7 @@ def up(
                 security.create_user(directory, places[0])
             if len(voters) < nodes:
                 _grow(places, there, security.client_options(directory) if secure else {})
+            if len(voters) < nodes or order:
                 prepare(directory, places, more=more, has_store=True, keeps_edits=True)
             for each in captures:
                 _load(each, directory, places, security.client_options(directory) if secure else {})

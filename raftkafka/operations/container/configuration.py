@@ -8,7 +8,6 @@ import re
 import shlex
 import socket
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
@@ -16,8 +15,10 @@ from raftkafka.adapters.system.settings_files import read_pairs
 from raftkafka.adapters.system.surroundings import OsSurroundings
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
+from raftkafka.node.founding import with_mark_file
 from raftkafka.node.secret_files import SECRET_BYTES_MIN, with_secrets
 from raftkafka.operations.container.storage import stored_users
+from raftkafka.operations.container.volumes import is_disposable, read_mounts
 from raftkafka.operations.variables import bitnami, defaults, guards
 from raftkafka.operations.variables.translation import Value, content_of, topics_of, translate
 from raftkafka.settings.files import properties
@@ -68,7 +69,7 @@ def read(environment: Mapping[str, str], path: str | None, overrides: Mapping[st
     surroundings = OsSurroundings(variables)
     if JAAS_FILE not in system_properties(variables) and (jaas := bitnami.jaas_file(surroundings)):
         variables["KAFKA_OPTS"] = f"{variables.get('KAFKA_OPTS', '')} -D{JAAS_FILE}={shlex.quote(jaas)}"
-    of_file = _of_file(path, surroundings)
+    source, of_file = _of_file(path, surroundings)
     translation = translate(
         surroundings, listeners=defaults.protocols_of(of_file, with_controllers=True), has_escapes=True
     )
@@ -76,7 +77,8 @@ def read(environment: Mapping[str, str], path: str | None, overrides: Mapping[st
     for layer in (translation.settings, {key: Value(text=text, origin=OVERRIDE) for key, text in overrides.items()}):
         given = _overridden(given, layer)
     is_bitnami = any(name.startswith(("KAFKA_CFG_", "ALLOW_PLAINTEXT_")) for name in variables)
-    values = defaults.completed(given, extras, mounts=_mounts(), is_bitnami=is_bitnami)
+    mounts = read_mounts()
+    values = defaults.completed(given, extras, mounts=[each.point for each in mounts], is_bitnami=is_bitnami)
     values |= _own_bootstrap_server(values)
     guards.check(values, translation.unused, variables)
 
@@ -89,6 +91,9 @@ def read(environment: Mapping[str, str], path: str | None, overrides: Mapping[st
     values = dict(bitnami.tls_settings(extras, protocols, surroundings, has_keystore=has_keystore)) | values
 
     settings = _settings(values, extras, surroundings)
+    settings = replace(settings, is_disposable=is_disposable(settings.log_dirs[0], mounts))
+    if source is not None:
+        settings = with_mark_file(settings, source, overrides)
     _report(settings, values, extras, translation.unused)
     return Configuration(settings=settings, users=users | stored_users(environment), topics=topics_of(extras))
 
@@ -125,7 +130,8 @@ def _with_commands_run(environment: Mapping[str, str]) -> dict[str, str]:
     return variables
 
 
-def _of_file(path: str | None, surroundings: OsSurroundings) -> dict[str, Value]:
+def _of_file(path: str | None, surroundings: OsSurroundings) -> tuple[str | None, dict[str, Value]]:
+    """The path of the settings file, and its values."""
     mounted = filter(os.path.lexists, (f"{each}/server.properties" for each in _DIRECTORIES))
     for source in mounted if path is None else [path]:
         text = content_of(source, "the settings file", surroundings).text
@@ -134,14 +140,8 @@ def _of_file(path: str | None, surroundings: OsSurroundings) -> dict[str, Value]
         except ValueError as error:
             raise ConfigurationError(f"{source}: the file {error}") from None
         if found := properties.parse(text, source=source):
-            return {each.key: Value(text=each.value, origin=f"{source}:{each.line}") for each in found}
-    return {}
-
-
-def _mounts() -> list[str]:
-    with suppress(OSError), open("/proc/self/mountinfo", encoding="utf-8", errors="replace") as table:
-        return [line.split(" ")[4] for line in table]
-    return []
+            return source, {each.key: Value(text=each.value, origin=f"{source}:{each.line}") for each in found}
+    return None, {}
 
 
 def _settings(values: Mapping[str, Value], extras: Mapping[str, Value], surroundings: OsSurroundings) -> Settings:

@@ -54,6 +54,12 @@ class NodeFile:
         """The value that the last start wrote, unless the user has changed or removed it."""
         return next((each.value for each in self._generated({key}) if each.key == key), None)
 
+    def check_log_directory(self, directory: Path) -> None:
+        """Raises ConfigurationError if an edit names another log directory."""
+        generated = self._generated({"log.dirs"})
+        edits = [each for each in self._settings if each not in generated and each.value != str(directory)]
+        self._refuse_fixed(edits, {"log.dirs": _FIXED["log.dirs"]}, {"log.dirs": str(directory)})
+
     def merged(self, generated: str, *, secure_keys: Iterable[str] = ()) -> str:
         """The `generated` settings, with this file's edits in place of those with the same key.
 

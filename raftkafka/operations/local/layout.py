@@ -136,6 +136,7 @@ def prepare(
     *,
     voters: Container[int] | None = None,
     more: Callable[[NodePlace], Sequence[str]] = lambda place: (),
+    order: Sequence[str] = (),
     has_store: bool = False,
     keeps_edits: bool = False,
 ) -> None:
@@ -143,6 +144,7 @@ def prepare(
 
     `voters` are the ids of the voters, None for all nodes; the others join as observers. `more` returns extra lines,
     which override lines with the same key. With `keeps_edits`, a user's lines stay, but may not override those.
+    `order` has lines for this start only.
 
     Raises:
         ConfigurationError: `keeps_edits` is set and an edit cannot be kept. No node's file is changed then.
@@ -155,6 +157,7 @@ def prepare(
     files = []
     for place in places:
         text = properties_of(place, places, secret, voting=voting, more=more(place), has_store=has_store)
+        text += "".join(f"{line}\n" for line in order)
         # A new node gets copies of the records, so it needs the same edits, for example of the retention.
         source = (place if place.properties.exists() else places[0]).properties
         if keeps_edits:

@@ -50,7 +50,7 @@ def run_pod(release: Release, environment: Mapping[str, str]) -> int:
     from raftkafka.node.main import run_broker
 
     threading.Thread(target=_follow_secrets, args=(release,), name="secrets", daemon=True).start()
-    return run_broker(str(release.settings_file))
+    return run_broker(str(release.settings_file), folder_lasts=False)
 
 
 def rack_of(release: Release, environment: Mapping[str, str]) -> str:

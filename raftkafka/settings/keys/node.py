@@ -174,6 +174,13 @@ KEYS: Final = (
         "id that a new cluster gets if this node is its first controller; default: a random id",
         ours=True,
     ),
+    row(
+        "cluster.found.again",
+        "found_again",
+        parsers.integer(0, parsers.INT64_MAX),
+        "lets a node that has lost its data found an empty cluster; each number above 0 works once",
+        ours=True,
+    ),
     row("cluster.secret.file", "cluster_secret_file", parsers.path, "file with the secret the nodes share", ours=True),
     # Topics
     row("num.partitions", "num_partitions", COUNT, "default number of partitions for a new topic"),

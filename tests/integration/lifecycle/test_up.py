@@ -6,6 +6,7 @@ import base64
 import json
 import os
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -255,8 +256,25 @@ def test_moved_data_is_found_through_a_link_and_never_replaced_in_silence(tmp_pa
     assert f"{directory} links to {moved}, which is missing" in refusal()
     assert not moved.exists()
     moved.mkdir()
-    with Up(tmp_path) as up:
+    assert "add --found-again" in refusal()
+    with Up(tmp_path, "--found-again") as up:
         up.hears(f"node 1 starts empty, because {directory} has no data")
+        assert "found.again" not in properties.read_text(encoding="utf-8")
+
+
+def test_an_emptied_node_rejoins_but_three_need_the_order(tmp_path):
+    data = tmp_path / "data"
+    with Up(tmp_path, "--nodes", "3"):
+        rk("topic", "create", "orders", servers=SERVERS)
+    shutil.rmtree(data / "node-2")
+    with Up(tmp_path):
+        assert "orders" in rk("topic", "list", servers=SERVERS).stdout
+    for node_id in (1, 2, 3):
+        shutil.rmtree(data / f"node-{node_id}")
+    refused = rk("up", "--data-dir", data, "--port", PORT, "--http-port", PORT + 50, code=1)
+    assert "add --found-again" in refused.stderr
+    with Up(tmp_path, "--found-again"):
+        assert "orders" not in rk("topic", "list", servers=SERVERS).stdout
 
 
 @pytest.mark.parametrize("offset", [0, 10], ids=["the same ports", "other ports"])

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import shutil
 
+import pytest
+
 from raftkafka.client import Admin
 from raftkafka.node.founding import VARIABLE
 from tests.support.waiting import eventually
@@ -76,3 +78,56 @@ async def test_an_emptied_majority_waits_beside_a_running_voter(new_cluster):
     cluster.start(1, 2)
     await cluster.ready()
     await cluster.wait_isr_full("orders")
+
+
+async def lose_data(cluster):
+    await cluster.stop()
+    for place in cluster.places:
+        shutil.rmtree(place.directory)
+
+
+@pytest.mark.parametrize("shown_by", ["folder", "store"])
+async def test_a_node_that_has_lost_its_directory_needs_a_new_order_each_time(new_cluster, tmp_path, shown_by):
+    store = tmp_path / "store"
+    with_backup = {"object.store.url": f"file://{store}", "backup.enable": "true"}
+    cluster = new_cluster(1, with_backup if shown_by == "store" else {})
+    directory = cluster.place(1).directory
+    cluster.start()
+    for order in ("1", "2"):
+        await cluster.ready()
+        if shown_by == "store":
+
+            def has_mark(used=f"again={int(order) - 1}"):
+                return any(used in each.read_text() for each in store.glob("nodes/1-" + "?" * 16))
+
+            await eventually(has_mark, "the store has the mark")
+            next(cluster.directory.glob(".*.joined-1")).unlink()
+        await lose_data(cluster)
+        cluster.start()
+        assert await cluster.exit_code(1) == 1
+        assert f"cluster.found.again={order}" in cluster.node_log(1).splitlines()[-1]
+        assert not directory.exists()
+        cluster.configure(1, {"cluster.found.again": order})
+        cluster.start()
+    await cluster.ready()
+
+
+async def test_voters_that_have_all_lost_their_data_wait_for_it_or_for_the_order(new_cluster):
+    cluster = new_cluster(3)
+    cluster.start()
+    await cluster.ready()
+    await lose_data(cluster)
+    for _ in range(2):  # The second start finds the files of the first.
+        cluster.start()
+        for node_id in cluster.node_ids:
+
+            def waits(node_id=node_id):
+                reason = cluster.readiness(node_id)
+                return "connected to 2 of 2" in reason and "cluster.found.again=1 on every voter" in reason
+
+            await eventually(lambda waits=waits: asyncio.to_thread(waits), "the node names the order")
+        await cluster.stop()
+    for node_id in cluster.node_ids:
+        cluster.configure(node_id, {"cluster.found.again": "1"})
+    cluster.start()
+    await cluster.ready()

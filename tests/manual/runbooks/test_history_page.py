@@ -31,6 +31,7 @@ async def test_the_survivor_restores_the_cluster(new_site: ClusterFactory, tmp_p
     cluster.kill(*filter(cluster.is_running, (3, 2, 1)))
     for node_id in (1, 2):
         shutil.rmtree(cluster.place(node_id).directory)
+        cluster.configure(node_id, {"cluster.found.again": "1"})
     await found(cluster, 1, 2)
     async with Admin(cluster.bootstrap, **cluster.client_options) as admin:
         await admin.create_topic("orders", num_partitions=1, replication_factor=2)
@@ -55,6 +56,7 @@ async def test_a_broker_restores_the_cluster_of_a_single_voter(new_site: Cluster
         await load.end()
     cluster.kill(1)
     shutil.rmtree(cluster.place(1).directory)
+    cluster.configure(1, {"cluster.found.again": "1"})
     cluster.start(1)
     assert await cluster.exit_code(3) == 78
     cluster.kill(1)

@@ -121,6 +121,14 @@ async def test_only_a_majority_without_data_asks_about_the_disk(lone_voter):
     assert "waits for the controller of node 3's cluster" in voter.founding.obstacle()
 
 
+async def test_a_node_founds_no_cluster_while_it_has_an_objection(lone_voter):
+    voter = await lone_voter().open()
+    voter.founding.objection = "it has had a cluster"
+    assert (voter.founding.allows(voter.now), voter.founding.obstacle()) == (False, "it has had a cluster")
+    voter.founding.objection = ""
+    assert (voter.founding.allows(voter.now), voter.founding.obstacle()) == (True, None)
+
+
 async def test_a_newly_installed_node_founds_a_cluster_only_with_all_voters(lone_voter):
     voter = await lone_voter().open(founding=Founding.WITH_ALL)
     (question, *_) = await ask(voter)

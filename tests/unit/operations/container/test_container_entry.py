@@ -26,7 +26,7 @@ def own_directories(monkeypatch, tmp_path):
     """The machine that runs the tests may have Kafka's files."""
     monkeypatch.setattr(configuration, "_DIRECTORIES", (str(tmp_path),))
     monkeypatch.setattr(bitnami, "CONFIG_DIRECTORIES", (str(tmp_path),))
-    monkeypatch.setattr(configuration, "_mounts", list)
+    monkeypatch.setattr(configuration, "read_mounts", list)
 
 
 def settings_of(variables, **overrides):
