@@ -30,6 +30,13 @@
     {{- fail "config: a ConfigMap would show object.store.secret.key; use objectStore.existingSecret" -}}
   {{- end -}}
 {{- end -}}
+{{- range $key, $value := .Values.config -}}
+  {{- $isSecret := regexMatch "(password|passphrase|secret|secret\\.key|secret\\.access\\.key|keystore\\.key|user\\.info)$" $key -}}
+  {{- $hasLogin := and (hasSuffix "jaas.config" $key) (regexMatch "(?i)(password|secret|user_[^=]*)\\s*=" (toString $value)) -}}
+  {{- if and $value (or $isSecret $hasLogin) (not (contains "${" (toString $value))) -}}
+    {{- fail (printf "config: a ConfigMap would show %s; take it from a Secret, with extraEnv and a placeholder of config.providers" $key) -}}
+  {{- end -}}
+{{- end -}}
 {{- $ofOneNode := list "node.id" "broker.id" "broker.rack" "broker.machine" "advertised.listeners" "process.roles"
   "controller.listener" "controller.quorum.voters" "log.dir" "log.dirs" "metadata.log.dir" "ssl.keystore.location" -}}
 

@@ -51,6 +51,20 @@ def test_the_object_store_gets_its_credentials_from_a_secret_or_the_service_acco
     assert not settings_of({"objectStore": None, "serviceAccount": None}, tmp_path).object_store.is_enabled
 
 
+@pytest.mark.parametrize(
+    ("key", "form"),
+    [
+        ("ssl.key.password", "%s"),
+        ("schema.registry.basic.auth.user.info", "shop:%s"),
+        ("listener.name.client.plain.sasl.jaas.config", 'PlainLoginModule required user_shop="%s";'),
+    ],
+)
+def test_passwords_stay_out_of_the_config_map(key, form):
+    with pytest.raises(AssertionError, match=f"a ConfigMap would show {key}"):
+        rendered({"config": {key: form % "made-up"}})
+    assert rendered({"config": {key: form % "${env:WORD}"}})
+
+
 def test_config_turns_the_backup_on(tmp_path):
     config = {"backup.enable": True, "backup.retention.ms": 2_592_000_000}
     found = settings_of({"objectStore": {"url": "s3://history/a"}, "config": config}, tmp_path).object_store
