@@ -28,7 +28,7 @@ AHEAD_BYTES_MAX: Final = 8_000_000
 """The total over all lanes, unless a record exceeds its lane's share."""
 _GROWTH: Final = 4
 _GAP_MAX: Final = 4 * WINDOW_MAX
-"""The largest window, in offsets, for crossing a compaction gap."""
+"""The most offsets whose records are kept. A larger window only searches for the end of a gap, as a restore leaves one."""
 _DATES_MS: Final = range(1, 10**13)
 """Any other timestamp, such as -1 or one in nanoseconds, makes no record before it due."""
 
@@ -57,6 +57,8 @@ class Lane:
         self._place = start
         self._read_to = start
         self._step = step
+        self._gap_limit = end
+        """The gap that the lane is crossing reaches no further."""
         self._most = max(1, min(WINDOW_MAX, AHEAD_RECORDS_MAX // lanes))
         self._most_bytes = AHEAD_BYTES_MAX // lanes
         self._window = min(WINDOW_FIRST, self._most)
@@ -73,6 +75,22 @@ class Lane:
     @property
     def has_room(self) -> bool:
         return self._read_to != self.end and len(self.ahead) <= self._most // 2
+
+    @property
+    def is_searching(self) -> bool:
+        """Whether `window()` may have too many records. Call `end_gap` with the first ones, in place of `add`."""
+        return self._window > _GAP_MAX
+
+    def end_gap(self, seen: Sequence[Seen]) -> None:
+        """Forwards, the gap ends with these records. Backwards, later ones may follow, so the search goes on by halves."""
+        if self._step > 0:
+            self._read_to, self._window = seen[0].offset, min(WINDOW_FIRST, self._most)
+        else:
+            self._gap_limit = seen[-1].offset
+            self._window = self._half_of_gap()
+
+    def _half_of_gap(self) -> int:
+        return max(_GAP_MAX, abs(self._gap_limit - self._read_to) // 2)
 
     def window(self) -> tuple[int, int]:
         """The half-open offset range to read next."""
@@ -107,8 +125,9 @@ class Lane:
         if seen:
             fitting = self._most_bytes * len(seen) // (1 + sum([max(each.size, each.shown_bytes) for each in seen]))
             self._window = max(1, min(self._window * _GROWTH, self._most, fitting))
+            self._gap_limit = self.end
         else:
-            self._window = min(self._window * _GROWTH, _GAP_MAX)
+            self._window = min(self._window * _GROWTH, self._half_of_gap())
 
     def take(self) -> Seen:
         seen = self.ahead.popleft()

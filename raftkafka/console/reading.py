@@ -180,18 +180,27 @@ class Reading:
             if not self._budget.scanned:
                 # A slow registry or a large batch delays the first result, but does not fail it.
                 self._budget.until += now() - began
+            if seen and lane.is_searching:
+                lane.end_gap(seen)
+                self._begin_again(window)
+                return False
             window.seen += seen
             window.size += sum([max(each.size, each.shown_bytes) for each in seen])
             if window.size > AHEAD_BYTES_MAX and cursor.offset < window.end:
                 lane.narrow(window.seen)
-                start, window.end = lane.window()
                 if self._step < 0:
-                    window.offset, window.seen, window.size = start, [], 0
-                    self._consumer.seek(lane.partition, start)
+                    self._begin_again(window)
                     return False
+                _, window.end = lane.window()
             await asyncio.sleep(0)
         window.offset = cursor.offset
         return cursor.batch is None
+
+    def _begin_again(self, window: _Window) -> None:
+        """Read the lane's window, which has changed, from its start."""
+        window.offset, window.end = window.lane.window()
+        window.seen, window.size = [], 0
+        self._consumer.seek(window.lane.partition, window.offset)
 
     def _is_late(self) -> bool:
         return asyncio.get_running_loop().time() >= self._budget.until

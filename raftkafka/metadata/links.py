@@ -64,7 +64,7 @@ class Mirror:
     """Marks a topic that a link fills or has filled. `epoch` rises with every change, and `reason` explains a stop.
 
     A promoted topic keeps the mark, even without its link. The records below `end_offsets`, by partition, came from the
-    source, and all their producer ids are below `foreign_ids_below`.
+    source, and all their producer ids are below `foreign_ids_below`. A restore sets `end_offsets` before it fills the logs.
     """
 
     link: str

@@ -31,6 +31,8 @@ SELECTIVE_RESTORES: Final = HELD_ELR
 """The feature level from which no node runs release 0.5.0, whose controller would ignore a restore's finer choices."""
 GAP_TOO_SHORT: Final = "its gap has too few offsets to abort the open transactions"
 """A leader reports exactly this problem to ask the controller for a wider gap."""
+UNUSED_OFFSETS_MIN: Final = 1_000_000_000
+"""A restored partition leaves at least so many offsets unused, because running consumers may hold them."""
 AT_NEWEST: Final = (1 << 63) - 1
 """The time with which a verification asks for the newest complete restore point, whichever time a clock has given it."""
 

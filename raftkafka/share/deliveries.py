@@ -14,6 +14,7 @@ from itertools import islice
 from math import inf
 
 from raftkafka.model.api.share_fetch import AcknowledgementBatch, AcknowledgeType, Caution
+from raftkafka.model.backup import UNUSED_OFFSETS_MIN
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import MemberId
 from raftkafka.settings.values import ShareGroupSettings
@@ -27,6 +28,8 @@ _ACCEPT, _RELEASE = AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE
 _REJECT, _RENEW = AcknowledgeType.REJECT, AcknowledgeType.RENEW
 _START, _RETURN = AcknowledgeType.START, AcknowledgeType.RETURN
 """Looking up an enum member costs ten times as much as reading a global."""
+_UNUSED_STRETCH_MIN = UNUSED_OFFSETS_MIN // 2
+"""A restore leaves its unused offsets in stretches of at least this size. They never had jobs, so they are no loss."""
 
 
 class Deliveries:
@@ -168,7 +171,8 @@ class Deliveries:
                     self.version += 1
                     self._lose(loss, span)
         if self.next_offset in offsets:
-            self._lose(loss, Span(self.next_offset, offsets.stop - 1, _AVAILABLE, 0, 0))
+            if loss is not Loss.COMPACTED or offsets.stop - self.next_offset < _UNUSED_STRETCH_MIN:
+                self._lose(loss, Span(self.next_offset, offsets.stop - 1, _AVAILABLE, 0, 0))
             self.next_offset = offsets.stop
             self.version += 1
 

@@ -7,8 +7,9 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from raftkafka.client import Admin, ApiError, Producer
+from raftkafka.client import Admin, ApiError, Producer, TopicPartition
 from raftkafka.model.api.backup import BackupSource, DescribedRestore
+from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.backup import RestoreReport, RestoreState
 from raftkafka.testing import Cluster
 from tests.support.stores.tiers import with_store
@@ -91,6 +92,12 @@ async def write(cluster, topic: str, numbers, **options) -> None:
 
 async def contents(cluster, topic: str) -> list[tuple[int, int]]:
     return [(each.offset, int(each.value)) for each in await cluster.records(topic)]
+
+
+async def end_of(admin: Admin, topic: str) -> int:
+    """The offset of the next record in partition 0."""
+    partition = TopicPartition(topic, 0)
+    return (await admin.list_offsets({partition: LATEST}))[partition].offset
 
 
 def numbered(first: int, end: int) -> list[tuple[int, int]]:

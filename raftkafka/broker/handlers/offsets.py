@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -156,8 +157,7 @@ class OffsetsHandler:
                 topic_id=wanted.topic_id, partition=wanted.partition, error_code=error.code
             )
         if context.kafka_version >= 0 and wanted.leader_epoch > partition.leader_epoch:
-            # Return no end offset for a future epoch: Kafka clients would interpret one as truncation.
-            return api.OffsetForLeaderEpochPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition)
+            return self._foreign_epoch_end(wanted, partition)
         log = partition.log
         epoch, end_offset = log.epochs.end_offset_for(wanted.leader_epoch, log.log_end_offset)
         is_older = 0 <= wanted.leader_epoch < log.epochs.span_at(log.log_start_offset)[0]
@@ -173,6 +173,21 @@ class OffsetsHandler:
         return api.OffsetForLeaderEpochPartitionResponse(
             topic_id=wanted.topic_id, partition=wanted.partition, leader_epoch=epoch, end_offset=end_offset
         )
+
+    def _foreign_epoch_end(
+        self, wanted: api.OffsetForLeaderEpochPartition, partition: Partition
+    ) -> api.OffsetForLeaderEpochPartitionResponse:
+        """The answer to a Kafka client about an epoch that this partition has not reached.
+
+        If a restore or a link has filled the topic, the epoch is one of the original, whose offsets end with the copy. The
+        client then goes on. Without an end it would reset its position, and with `latest` skip records.
+        """
+        unknown = api.OffsetForLeaderEpochPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition)
+        topic = self._store.image.topics.get(wanted.topic_id)
+        ends = () if topic is None or topic.mirror is None else topic.mirror.end_offsets
+        if wanted.partition >= len(ends):
+            return unknown
+        return replace(unknown, leader_epoch=partition.leader_epoch, end_offset=ends[wanted.partition])
 
     def _leading(self, topic_id: TopicId, index: PartitionIndex, epoch: LeaderEpoch) -> Partition:
         partition = self._replicas.find((topic_id, index))

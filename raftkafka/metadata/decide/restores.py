@@ -36,6 +36,7 @@ _LIMITS: Final = ("retention.ms", "retention.bytes")
 _CONFIG_NOTE: Final = "the request sets the config "
 _NO_USERS_NOTE: Final = "the request leaves out the saved users"
 _NO_ACLS_NOTE: Final = "the request leaves out the saved ACLs, also those that deny"
+_REUSED_NAME_NOTE: Final = "this cluster has just had a topic of the new name, so new records skip its offsets"
 """A restore's notes are its only record of these choices, so a later controller must find these very texts."""
 _SCHEMAS_EXIST: Final = (
     f"topic {SCHEMAS_TOPIC!r} exists; to replace its schemas, stop the clients that register them and run "
@@ -190,6 +191,19 @@ def without_skipped(saved: Image, notes: Container[str]) -> Image:
     if _NO_ACLS_NOTE in notes:
         saved = replace(saved, acls={})
     return saved
+
+
+def name_notes(image: Image, request: RestoreBackup) -> list[str]:
+    """The note that records a recent use of the new name, which no restore point may show yet."""
+    last = image.backup.restore
+    was_restored = last is not None and last.new_name == request.new_name and last.state is RestoreState.DONE
+    is_renamed = request.new_name not in ("", request.topic)
+    return [_REUSED_NAME_NOTE] if is_renamed and (was_restored or request.new_name in image.topic_ids) else []
+
+
+def reuses_name(restore: Restore) -> bool:
+    """Whether the restore has the note of `name_notes`."""
+    return _REUSED_NAME_NOTE in restore.report.notes
 
 
 def repeats_with_consent(running: Restore, request: RestoreBackup) -> bool:

@@ -6,7 +6,7 @@ only through the functions here.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from raftkafka.metadata.commands import Command, CreateMirroredTopic, SetMirror
@@ -19,6 +19,9 @@ from raftkafka.model.api.links import MirrorState
 from raftkafka.model.backup import RESTORE_MARK
 from raftkafka.model.ids import Offset, ProducerId, TopicId
 from raftkafka.model.slices import sliced
+
+NextOffsets = Mapping[TopicId, tuple[Offset, ...]]
+"""For each partition of some restored topics, the least offset that a new record may get."""
 
 
 def is_restoring(topic: Topic) -> bool:
@@ -73,13 +76,23 @@ def awaits_group_offsets(topic: Topic) -> bool:
     return topic.mirror is not None and topic.mirror.is_restoring and topic.mirror.epoch == 0
 
 
-def publish_group_offsets(image: Image, topic_ids: Iterable[TopicId]) -> list[Command]:
-    """The commands that let consumers fetch their offsets in these topics, by raising the epoch above 0. May pause."""
+def next_offsets_of(topic: Topic) -> tuple[Offset, ...]:
+    """The offsets at which the logs of a closed topic will end. There are none until its groups' offsets are published."""
+    assert topic.mirror is not None
+    return topic.mirror.end_offsets
+
+
+def publish_group_offsets(image: Image, next_offsets: NextOffsets) -> list[Command]:
+    """The commands that let consumers fetch their offsets in these topics, by raising the epoch above 0. May pause.
+
+    They also store the next offsets. Groups may be at these from then on, so a later controller must not choose others.
+    """
     commands: list[Command] = []
-    for topic_id in sliced(topic_ids):
+    for topic_id, ends in sliced(next_offsets.items()):
         topic = image.topics.get(topic_id)
-        if topic is not None and awaits_group_offsets(topic):
-            commands.append(closed_topics.moved(topic, MirrorState.COPYING))
+        if topic is not None and topic.mirror is not None and is_restoring(topic) and not next_offsets_of(topic):
+            mirror = replace(topic.mirror, epoch=topic.mirror.epoch + 1, end_offsets=ends)
+            commands.append(SetMirror(topic_id=topic_id, mirror=mirror))
     return commands
 
 

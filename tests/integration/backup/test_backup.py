@@ -6,7 +6,7 @@ import pytest
 
 from raftkafka.client import Admin, TopicPartition
 from raftkafka.testing import Cluster
-from tests.support.backups import contents, numbered, restore, source_in, until_saved, with_backup, write
+from tests.support.backups import contents, end_of, numbered, restore, source_in, until_saved, with_backup, write
 from tests.support.stores.tiers import TIERED, until_remote
 
 T0 = TopicPartition("t", 0)
@@ -27,8 +27,9 @@ async def test_a_lost_cluster_comes_back_on_another_number_of_nodes(tmp_path):
     async with Cluster(nodes=1) as new, Admin(new.bootstrap) as admin:
         report = await restore(admin, source_in(tmp_path))
         assert (report.topics, report.partitions, report.groups) == (2, 3, 1)
+        end = await end_of(admin, "t")
         await write(new, "t", [30])
-        assert await contents(new, "t") == numbered(7, 31)
+        assert await contents(new, "t") == [*numbered(7, 30), (end, 30)]
         assert await contents(new, "tiered") == numbered(0, 40)
         assert (await admin.list_consumer_group_offsets("readers"))[T0].offset == 12
 

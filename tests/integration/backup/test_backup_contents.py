@@ -28,6 +28,7 @@ from raftkafka.storage.tier.blocks import PART_BYTES
 from raftkafka.testing import Cluster
 from tests.support.backups import (
     contents,
+    end_of,
     holding,
     missing,
     numbered,
@@ -73,12 +74,13 @@ async def test_unusual_topics_come_back_on_one_node(tmp_path):
     async with Cluster(properties=properties) as new, Admin(new.bootstrap) as admin:
         report = await restore(admin, source_in(tmp_path))
         assert report.notes == ("topics that get only 1 of their replicas: empty, emptied, t, large",)
+        ends = {each: await end_of(admin, each) for each in ("empty", "emptied", "t")}
         for topic, number in {"empty": 0, "emptied": 5, "t": 40}.items():
             await write(new, topic, [number])
         assert [await contents(new, each) for each in ("empty", "emptied", "t")] == [
-            [(0, 0)],
-            [(5, 5)],
-            numbered(3, 41),
+            [(ends["empty"], 0)],
+            [(ends["emptied"], 5)],
+            [*numbered(3, 40), (ends["t"], 40)],
         ]
         is_equal = [each.value for each in await new.records("large")] == [b"before", large, b"after"]
         assert is_equal
@@ -101,8 +103,10 @@ async def test_offsets_and_gaps_beyond_32_bits_are_kept(tmp_path):
 
     async with Cluster(nodes=3) as new, Admin(new.bootstrap) as admin:
         await restore(admin, source_in(store))
+        next_offset = await end_of(admin, "t")
         await write(new, "t", [end])
-        assert await contents(new, "t") == [(each, each) for each in (*offsets, end)]
+        assert next_offset > end
+        assert await contents(new, "t") == [*[(each, each) for each in offsets], (next_offset, end)]
         assert await new.committed("readers") == {T0: offsets[2]}
 
 
@@ -198,7 +202,7 @@ async def test_a_deleted_queue_comes_back_under_its_running_worker_and_producer(
         assert await work(4, lambda record: record.offset not in (1, 4)) == [0, 2, 3, 5]
         before = await until_saved(admin)
         await producer.send("t", value_of(666))
-        assert await work(3) == [1, 4, 6]
+        assert await work(3) == [1, 4, offset]
         await admin.delete_topics(["t"])
 
         with missing(*holding(tmp_path, value_of(5))):
@@ -208,9 +212,9 @@ async def test_a_deleted_queue_comes_back_under_its_running_worker_and_producer(
             assert not await worker.poll(500)
             assert not sent.done()
         await until_restored(admin)
-        assert (await sent).offset == 6
+        offset = (await sent).offset
         assert await work(3) == [1, 4, 6]
-        assert await contents(cluster, "t") == numbered(0, 7)
+        assert await contents(cluster, "t") == [*numbered(0, 6), (offset, 6)]
 
 
 async def test_the_plan_names_a_topic_that_retention_will_empty(tmp_path):
@@ -253,5 +257,6 @@ async def test_a_batch_that_spans_the_end_of_a_point_is_restored_whole(tmp_path,
     monkeypatch.setattr(Trail, "saved_end", property(lambda trail: min(trail.end, 2)))
     async with Cluster() as new, Admin(new.bootstrap) as admin:
         await restore(admin, source_in(tmp_path))
+        end = await end_of(admin, "t")
         await write(new, "t", [3])
-        assert await contents(new, "t") == numbered(0, 4)
+        assert await contents(new, "t") == [*numbered(0, 3), (end, 3)]

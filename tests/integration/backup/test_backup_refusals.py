@@ -205,12 +205,14 @@ async def test_the_successor_of_a_cluster_shares_its_url_and_has_points_of_its_o
         assert report.cluster_id == lost
         assert any("another cluster's backup" in each for each in report.notes)
         await restore(admin, topic="t", new_name="new")
-        assert (await contents(new, "old"), await contents(new, "new")) == (numbered(0, 10), numbered(0, 11))
+        continued = await contents(new, "t")
+        assert [number for _, number in continued] == list(range(11))
+        assert (await contents(new, "old"), await contents(new, "new")) == (numbered(0, 10), continued)
     for each in (store / old.prefix, store / "points" / old.prefix):
         shutil.rmtree(each)
     async with Cluster() as third, Admin(third.bootstrap) as admin:
         await restore(admin, source_in(store))
-        assert await contents(third, "t") == numbered(0, 11)
+        assert await contents(third, "t") == continued
 
 
 async def test_a_rehearsal_changes_no_object_of_a_running_cluster(tmp_path):

@@ -16,6 +16,7 @@ from raftkafka.testing import Cluster
 from tests.support.backups import (
     assert_refused,
     contents,
+    end_of,
     holding,
     numbered,
     restore,
@@ -64,8 +65,9 @@ async def test_a_stuck_restore_goes_on_with_consent_and_names_its_gaps(tmp_path)
         assert report.notes[-1].endswith(": t-0 offsets 0 to 0, t-0 offsets 4 to 5, t-0 offsets 9 to 9")
         assert (report.is_complete, len(report.notes)) == (False, 1)
         assert "a committed transaction may be torn" in report.notes[0]
+        end = await end_of(admin, "t")
         await write(new, "t", [10])
-        assert await contents(new, "t") == [(each, each) for each in (1, 2, 3, 6, 7, 8, 10)]
+        assert await contents(new, "t") == [*[(each, each) for each in (1, 2, 3, 6, 7, 8)], (end, 10)]
 
 
 async def test_a_lost_marker_commits_no_aborted_record(tmp_path):

@@ -13,6 +13,7 @@ from raftkafka.testing import Cluster
 from tests.support.backups import (
     assert_refused,
     contents,
+    end_of,
     numbered,
     restore,
     saved_cluster,
@@ -31,7 +32,7 @@ async def test_a_lost_cluster_is_restored_over_the_empty_topics_that_its_success
         restore_id = await admin.restore_backup()
         # The topic is closed from the start, so this record waits for the restored ones.
         await asyncio.gather(write(new, "t", [10]), admin.wait_for_restore(restore_id))
-        assert await contents(new, "t") == numbered(0, 11)
+        assert await contents(new, "t") == [*numbered(0, 10), (await end_of(admin, "t") - 1, 10)]
         assert {"t", "other"} <= set(await admin.list_topics())
 
 

@@ -10,6 +10,7 @@ from typing import Any
 from raftkafka.client import TopicPartition
 from raftkafka.model.api.backup import BackupSource, CancelRestore, RestoreBackup
 from raftkafka.model.errors import ErrorCode, RaftKafkaError
+from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.topics import OFFSETS_TOPIC
 from tests.simulation.backup import checks
 from tests.simulation.backup.clients import COMPACTED, STAGES, WORKER, Clients
@@ -75,6 +76,7 @@ class Restoring:
         for topic in topics:
             for index in range(len(topic.partitions)):
                 found, wanted = await self.read(self._new_name or topic.name, index), reading.copy_of(topic.name, index)
+                self._check_unused_offsets(topic, index, found)
                 if self._has_rightful_gap(f" {self._new_name or topic.name}-{index} offsets "):
                     self._compare_with_gap(f"{topic.name}-{index}", found, wanted)
                 else:
@@ -88,11 +90,26 @@ class Restoring:
         for (group, name, index), wanted in positions_in(reading.copy_of(OFFSETS_TOPIC)).items():
             if name in [each.name for each in topics]:
                 found = await self._clients.position(self._links, group, self._new_name or name, index)
-                if found != wanted:
+                if wanted >= reading.copy_of(name, index).end:
+                    self._check_caught_up(group, name, index, found, wanted)
+                elif found != wanted:
                     self._fail(f"{group} is at {found} in {name}-{index}, and not at {wanted}")
         if not self._topic and all(each.output in image.topic_ids for each in (*STAGES, WORKER)):
             await self._check_queue()
             await self._go_on()
+
+    def _check_caught_up(self, group: str, name: str, index: int, found: int, saved: int) -> None:
+        """A group that has read all restored records may move over the unused offsets, but not over a new record."""
+        end = self._world.newest_image.topic_by_name(self._new_name or name).mirror.end_offsets[index]
+        if not saved <= found <= end:
+            self._fail(f"{group} is at {found} in {name}-{index}, and not from {saved} to {end}")
+
+    def _check_unused_offsets(self, topic: Any, index: int, found: Copy) -> None:
+        """O11. The source may have gone on since the restore."""
+        key = TopicIdPartition(topic.topic_id, index)
+        log = self._source.truth.logs.get(key)
+        if self._new_name in ("", topic.name) and log is not None and found.end < log.end:
+            self._source.audit.fail("O11", f"{topic.name}-{index} goes on at {found.end}, but has had {log.end - 1}")
 
     def _has_rightful_gap(self, words: str) -> bool:
         """The consent to a partial point also lets a restore skip what the store fails to return, if it says so.
@@ -122,7 +139,9 @@ class Restoring:
                 self._fail(f"the keys of {name} have other values than in the point")
         elif found.records() != (records := wanted._replace(start=found.start).records()):
             self._fail(f"{name} has {[it.offset for it in found.records()]}, and not {[it.offset for it in records]}")
-        self._source.actions["markers that a restore adds"] += found.end - wanted.end
+        self._source.actions["markers that a restore adds"] += sum(
+            [each.header.is_control and each.start >= wanted.end for each in found.batches]
+        )
 
     async def _check_queue(self) -> None:
         cut_at = self._source.moments[self.reading.point.id.time_ms].at
@@ -133,8 +152,9 @@ class Restoring:
             found = await insist(lambda: admin.list_share_group_offsets(WORKER.group), ErrorCode.GROUP_ID_NOT_FOUND)
         row, jobs = (found or {}).get(TopicPartition(WORKER.input, 0)), self.reading.copy_of(WORKER.input)
         start = -1 if row is None or row.start_offset is None else row.start_offset
-        if start < 0 or start in finished or start > jobs.end:
-            self._fail(f"the queue begins at {start} of {jobs.end}, and {sorted(finished)} were finished before")
+        end = self._world.newest_image.topic_by_name(WORKER.input).mirror.end_offsets[0]
+        if start < 0 or start in finished or start > end:
+            self._fail(f"the queue begins at {start} of {end}, and {sorted(finished)} were finished before")
         read = [each.value for each in jobs.records() if each.offset < start]
         for fault in checks.wrong_output(WORKER, read, self.reading.copy_of(WORKER.output), is_exact=False):
             self._fail(fault)

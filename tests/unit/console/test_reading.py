@@ -145,6 +145,17 @@ def test_pages_are_the_whole_in_order(
     assert all(len(page) <= limit for page in found)
 
 
+@pytest.mark.parametrize("backward", [False, True])
+@pytest.mark.parametrize("missing", [5_000, 10**9, 10**12])
+async def test_a_huge_gap_takes_few_reads_and_hides_no_record(monkeypatch, backward, missing):
+    seeks, seek = [], Consumer.seek
+    monkeypatch.setattr(Consumer, "seek", lambda *arguments: (seeks.append(arguments), seek(*arguments)))
+    logs = logs_of([[*[(0, 1)] * 30, (missing, 1), (0, 1), (missing, 1), *[(0, 1)] * 30]])
+    found = await pages(logs, backward=backward, limit=100)
+    assert found == [sorted(everything(logs), reverse=backward)]
+    assert len(seeks) < 150
+
+
 @settings(max_examples=examples(100), deadline=None)
 @given(LOGS, st.booleans(), st.integers(1, 30), st.booleans(), st.integers(1, 3_000), st.integers(0, 9))
 def test_windows_that_are_cut_for_their_bytes_leave_no_gap(gaps, backward, limit, searches, ahead_bytes, seed):

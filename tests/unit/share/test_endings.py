@@ -2,6 +2,7 @@
 
 from collections import Counter
 
+from raftkafka.record.copying import SPAN_MAX
 from raftkafka.share.deliveries import Deliveries
 from raftkafka.share.losses import Loss, Losses, Lost
 from raftkafka.share.spans import State
@@ -97,6 +98,12 @@ def test_losses_are_booked_once_and_compaction_is_none():
     deliveries.skip(range(20), Loss.COMPACTED)
     assert deliveries.book_losses(9) == {Loss.COMPACTED: Lost(10, 10, 19)}
     assert deliveries.losses == Losses(given_up=6, expired=2, last_ms=7)
+
+
+def test_the_offsets_that_a_restore_has_left_unused_are_no_compacted_jobs():
+    deliveries = Deliveries(10)
+    deliveries.skip(range(10, 10 + SPAN_MAX // 2), Loss.COMPACTED)
+    assert (deliveries.next_offset, deliveries.book_losses(7)) == (10 + SPAN_MAX // 2, {})
 
 
 def test_the_next_search_is_due_with_the_earliest_lock():

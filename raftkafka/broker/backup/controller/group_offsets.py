@@ -5,6 +5,7 @@ saved log of `__consumer_offsets`. That log is replayed and not copied, because 
 number of its partitions, and the restored topics have new ids.
 
 Layer 3, on the controller. `new_ids` has the id here of each topic that is being restored, by its id in the backup.
+A group that has read all restored records moves to the offset of the first new one, so that it has no lag.
 """
 
 from __future__ import annotations
@@ -29,6 +30,7 @@ from raftkafka.group.live_topics import LiveTopics
 from raftkafka.group.loading import LoadedGroups
 from raftkafka.group.partition_of import partition_of
 from raftkafka.group.share.membership import ShareMembership
+from raftkafka.metadata.decide.restoring_topics import NextOffsets
 from raftkafka.metadata.image import Topic
 from raftkafka.model.api.backup_steps import GroupPositions, Position, RestoreGroups
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -58,7 +60,13 @@ class SavedPositions(NamedTuple):
 
 
 async def read_positions(
-    reader: BackupReader, prefix: str, point: Point, new_ids: Mapping[TopicId, TopicId], *, skips_damage: bool
+    reader: BackupReader,
+    prefix: str,
+    point: Point,
+    new_ids: Mapping[TopicId, TopicId],
+    ends: NextOffsets,
+    *,
+    skips_damage: bool,
 ) -> SavedPositions:
     """The positions that groups had in the topics of `new_ids` at the restore point. Raises StoreError."""
     found = SavedPositions(parts=[], gaps=[])
@@ -71,7 +79,7 @@ async def read_positions(
         if gaps and not skips_damage:
             raise BadObjectError(f"{gaps[0]}; it has offsets of groups; {REMEDY}")
         is_whole = point.trails[key].is_whole and not gaps
-        found.parts.extend(await in_slices(_positions_of_groups, groups, point, new_ids, is_whole=is_whole))
+        found.parts.extend(await in_slices(_positions_of_groups, groups, point, new_ids, ends, is_whole=is_whole))
         found.gaps.extend(gaps)
     return found
 
@@ -96,7 +104,7 @@ async def _replay(
 
 
 def _positions_of_groups(
-    groups: LoadedGroups, point: Point, new_ids: Mapping[TopicId, TopicId], *, is_whole: bool
+    groups: LoadedGroups, point: Point, new_ids: Mapping[TopicId, TopicId], ends: NextOffsets, *, is_whole: bool
 ) -> list[GroupPositions]:
     """The positions of these groups, in parts. `is_whole` says that the backup has all of their log. May pause."""
     if is_whole:
@@ -109,7 +117,7 @@ def _positions_of_groups(
         is_share_group = isinstance(group.membership, ShareMembership)
         found += [
             GroupPositions(group_id=group.group_id, is_share_group=is_share_group, positions=tuple(part))
-            for part in _in_parts(group.group_id, _positions_of(group, point, new_ids))
+            for part in _in_parts(group.group_id, _positions_of(group, point, new_ids, ends))
         ]
     return found
 
@@ -128,25 +136,31 @@ def _in_parts(group_id: str, positions: Iterable[Position]) -> list[list[Positio
     return parts
 
 
-def _positions_of(group: Group, point: Point, new_ids: Mapping[TopicId, TopicId]) -> Iterator[Position]:
-    yield from _committed_offsets(group, point, new_ids)
+def _positions_of(
+    group: Group, point: Point, new_ids: Mapping[TopicId, TopicId], ends: NextOffsets
+) -> Iterator[Position]:
+    yield from _committed_offsets(group, point, new_ids, ends)
     if isinstance(group.membership, ShareMembership):
-        yield from _share_states(group.membership, point, new_ids)
+        yield from _share_states(group.membership, point, new_ids, ends)
 
 
-def _committed_offsets(group: Group, point: Point, new_ids: Mapping[TopicId, TopicId]) -> Iterator[Position]:
+def _committed_offsets(
+    group: Group, point: Point, new_ids: Mapping[TopicId, TopicId], ends: NextOffsets
+) -> Iterator[Position]:
     for (topic_name, index), committed in group.offsets:
         saved_id = point.image.topic_ids.get(topic_name, NO_TOPIC_ID)
         trail = point.trails.get(TopicIdPartition(saved_id, index))
         if saved_id not in new_ids or trail is None:
             continue
         offset = committed.offset
-        if not trail.is_whole:
-            offset = min(offset, trail.saved_end)  # The group may have read records that the backup lacks.
+        if offset >= trail.saved_end:  # The group may even have read records that the backup lacks.
+            offset = ends[new_ids[saved_id]][index]
         yield Position(topic_id=new_ids[saved_id], partition=index, offset=offset, metadata=committed.metadata)
 
 
-def _share_states(membership: ShareMembership, point: Point, new_ids: Mapping[TopicId, TopicId]) -> Iterator[Position]:
+def _share_states(
+    membership: ShareMembership, point: Point, new_ids: Mapping[TopicId, TopicId], ends: NextOffsets
+) -> Iterator[Position]:
     states = membership.states
     for saved_id in [each for each in states.first_counts if each in new_ids]:
         for partition in point.image.topics[saved_id].partitions:
@@ -157,20 +171,19 @@ def _share_states(membership: ShareMembership, point: Point, new_ids: Mapping[To
             elif states.is_added(saved_id, partition.index):
                 stored = FROM_START  # The topic got this partition after the group had begun to read it.
             if stored:
-                restored = _restored_state(stored, point.trails[TopicIdPartition(saved_id, partition.index)])
+                trail = point.trails[TopicIdPartition(saved_id, partition.index)]
+                restored = _restored_state(stored, trail, ends[new_ids[saved_id]][partition.index])
                 yield Position(topic_id=new_ids[saved_id], partition=partition.index, snapshot=restored)
 
 
-def _restored_state(stored: bytes, trail: Trail) -> bytes:
+def _restored_state(stored: bytes, trail: Trail, next_offset: int) -> bytes:
     """The state without its leader epoch, which means nothing here, and without records that the backup lacks. May pause."""
     summary = snapshot.summary(stored)
-    end = summary.next_offset
-    if not trail.is_whole:
-        end = min(end, trail.saved_end)  # New records get the later offsets, and must not count as finished.
+    end = min(summary.next_offset, trail.saved_end)
     spans = [each for each in sliced(snapshot.spans_of(stored)) if each.first < end]
     if spans:
         spans[-1].last = min(spans[-1].last, end - 1)
-    return snapshot.encode(end, sliced(spans), -1, summary.losses)
+    return snapshot.encode(next_offset if end == trail.saved_end else end, sliced(spans), -1, summary.losses)
 
 
 async def send_positions(context: ControllerContext, parts: Sequence[GroupPositions]) -> set[str]:

@@ -1,8 +1,8 @@
 """Carries out the restore that the metadata calls running, in four steps:
 
 1. Create its topics, closed to clients. They replace empty topics of the same names.
-2. Give the group coordinators the saved offsets of the groups, and then let consumers fetch them.
-3. Have the leaders fill the logs from the backup.
+2. Choose the offsets of new records. Give the coordinators the groups' saved offsets, and then let consumers fetch them.
+3. Have the leaders fill the logs from the backup, and move their ends to the chosen offsets.
 4. Add the missing users, ACLs and configs, raise the limits of retention that would delete records, and open all topics.
 
 Layer 3, on the controller. Each step may be repeated, so a new controller, and every retry, begins at the first one.
@@ -17,7 +17,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from raftkafka.broker.backup.controller import restore_gaps, restore_retention
+from raftkafka.broker.backup.controller import next_offsets, restore_gaps, restore_retention
 from raftkafka.broker.backup.controller.clearing import clear_names
 from raftkafka.broker.backup.controller.completeness import is_complete_for
 from raftkafka.broker.backup.controller.group_offsets import SavedPositions, read_positions, send_positions
@@ -52,6 +52,7 @@ _log = logging.getLogger("raftkafka.backup")
 RETRIES: Final = Backoff(first_s=0.2, max_s=2.0)
 CREATION_PAUSE_S: Final = 0.1
 """The pause after each decision that creates topics."""
+_DELETED_MEANWHILE: Final = "a topic was deleted meanwhile, and is created again"
 _GAPS_NOTE: Final = (
     "records that are missing, because objects are lost or damaged; a committed transaction may be torn, since its "
     "other records are there, and transactions open at a gap are aborted"
@@ -116,12 +117,17 @@ class Restorer:
         targets = await in_slices(_targets_in, self._context.store.image)
         topic_ids = set(targets.new_ids.values())
 
+        image, now_ms = self._context.store.image, self._clock.now_ms()
+        ends = await next_offsets.choose(reader, image, self.restore, prefix, point, now_ms=now_ms)
+        if ends.keys() != topic_ids:
+            raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, _DELETED_MEANWHILE)
+
         accepts_gaps = not self.restore.report.is_complete
-        positions = await read_positions(reader, prefix, point, targets.new_ids, skips_damage=accepts_gaps)
+        positions = await read_positions(reader, prefix, point, targets.new_ids, ends, skips_damage=accepts_gaps)
         if positions.gaps:
             await restore_gaps.confirm_store(reader, self.restore.point)
         refused = await send_positions(self._context, positions.parts)
-        await self._commit(lambda image: restoring_topics.publish_group_offsets(image, targets.new_ids.values()))
+        await self._commit(lambda image: restoring_topics.publish_group_offsets(image, ends))
         if not self._is_last_step_failing:
             runner.succeeded()  # Whatever an earlier attempt has met in these steps is over.
 
@@ -131,13 +137,14 @@ class Restorer:
             prefix=prefix,
             point=point,
             saved_partitions=targets.saved_partitions,
+            next_offsets=ends,
             accepts_gaps=accepts_gaps,
         )
         self._fills = fills
         while not await fills.step(self.restore.restore_id):
             self._report_problem_of(fills)
             if not self._context.store.image.topics.keys() >= topic_ids:
-                raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, "a topic was deleted meanwhile, and is created again")
+                raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, _DELETED_MEANWHILE)
 
         is_complete = await in_slices(is_complete_for, point, self.restore.topic)
         report = _final_report(self.restore.report, positions, is_point_complete=is_complete, refused_groups=refused)

@@ -23,6 +23,7 @@ from raftkafka.broker.backup.reader import BackupReader, LostListingError
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.turns import in_slices
+from raftkafka.metadata.decide.restoring_topics import NextOffsets
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.backup_steps import FilledLog, FillJob, FillLogs, FillLogsResponse, Piece
 from raftkafka.model.backoff import Backoff
@@ -67,6 +68,7 @@ class Fills:
         prefix: str,
         point: Point,
         saved_partitions: Mapping[TopicIdPartition, TopicIdPartition],
+        next_offsets: NextOffsets,
         accepts_gaps: bool,
     ) -> None:
         self._context = context
@@ -75,6 +77,7 @@ class Fills:
         self._point = point
         self._saved_partitions = saved_partitions
         """For each partition to fill, its id in the restore point."""
+        self._final_ends = next_offsets
         self.logs: dict[TopicIdPartition, FilledLog] = {}
         """The last report on each partition."""
         self._ends: dict[TopicIdPartition, int] = {}
@@ -196,6 +199,8 @@ class Fills:
     def _take_reports(self, reports: Iterable[tuple[TopicIdPartition, FilledLog]]) -> None:
         """May pause."""
         for key, log in sliced(reports):
+            if log.is_done and log.end < self._final_end(key):
+                log = replace(log, is_done=False)  # noqa: PLW2901 - it has its records, and the next job moves its end
             self.logs[key] = log
             if log.problem is None and key in self._held_up:
                 self.logs[key] = replace(log, problem=self._held_up[key])
@@ -226,6 +231,9 @@ class Fills:
             await sleep(0)
         return jobs
 
+    def _final_end(self, key: TopicIdPartition) -> Offset:
+        return self._final_ends[key.topic_id][key.partition]
+
     def _next_offset(self, key: TopicIdPartition) -> Offset:
         """The first offset that the log lacks, as far as the controller knows."""
         trail = self._point.trails[self._saved_partitions[key]]
@@ -239,7 +247,11 @@ class Fills:
         gap = self._gaps.get(key)
         pieces: list[Piece] = []
         is_last = False
-        if gap is not None and gap.start <= offset < gap.end:
+        end = trail.saved_end
+        if offset >= end:
+            # This needs a job of its own, because a piece may have batches beyond the saved end, which must stay out.
+            is_last, end = True, self._final_end(key)
+        elif gap is not None and gap.start <= offset < gap.end:
             # A leader of an earlier release downloads even a piece without bytes, so it names an object that exists.
             name = self._point.id.name(self._prefix)
             pieces.append(Piece(name=name, position=0, size=0, crc=0, start=gap.start, end=gap.end))
@@ -254,7 +266,7 @@ class Fills:
             topic_id=key.topic_id,
             partition=key.partition,
             start=trail.start,
-            end=trail.saved_end,
+            end=end,
             is_whole=trail.is_whole,
             offset=offset,
             pieces=tuple(pieces),

@@ -86,6 +86,7 @@ async def _begin(context: ControllerContext, sources: BackupSources, request: Re
         notes = await _forecast(context, reader, plan, restore, is_plan=request.is_plan, now_ms=now_ms)
     occupants = await in_slices(restores.occupants, image_before, plan.point.image, restore)
     notes += notes_of({"empty topics that are replaced, with their configs": [each.name for each in occupants]})
+    notes += restores.name_notes(image_before, request)
     if replaced is not None and point_of(replaced)[0] != plan.prefix:
         replaced = None  # A request for another backup is no repetition, so the running restore refuses it below.
     if replaced is not None and request.is_plan:

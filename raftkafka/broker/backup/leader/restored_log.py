@@ -150,9 +150,9 @@ class LogFill:
         partition.append_copied(run, mirror=partition.mirror, now_ms=self._clock.now_ms())
 
     def close_log(self, committing: Container[int]) -> None:
-        """Give the log its saved end, and end its open transactions. Those of `committing` producers commit. May pause."""
+        """Give the log the job's end, and end its open transactions. Those of `committing` producers commit. May pause."""
         if self.partition.log.log_end_offset < self.job.end:
-            # Compaction has removed the last records, but their offsets must not be used again.
+            # These offsets must not be used again: their records were compacted, or came after the restore point.
             self._append_run(copying.filler(self.job.end - 1, self._leader_epoch))
         for producer_id in sliced(self.partition.log.producers.open_producers()):
             # A log that is not whole may lack records of the transaction.

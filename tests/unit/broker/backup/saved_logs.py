@@ -98,5 +98,7 @@ class Saved(Restoring):
                 log = replace(log, problem=GAP_TOO_SHORT)
                 break
             log = replace(log, end=max(log.end, piece.end))
+        if log.is_done and not job.pieces:
+            log = replace(log, end=max(log.end, job.end))
         self.log_ends[key] = log.end
         return log

@@ -27,13 +27,14 @@ TOPIC_ID = b"n" * 16
 class Filling(Saved):
     """Node 1 leads all partitions of `orders`, which have the same trail."""
 
-    def fill_from(self, saved, *, partitions=1, replicas=(1,), accepts_gaps=False):
+    def fill_from(self, saved, *, partitions=1, replicas=(1,), accepts_gaps=False, next_offset=0):
         self.lost.add(1, topic("orders", partitions=partitions), trails={"orders": saved})
         created = CreateTopic(name="orders", topic_id=TOPIC_ID, partitions=(replicas,) * partitions, configs={})
         self.apply(set_restore(), CreateMirroredTopic(topic=created, mirror=Mirror(link=RESTORE_MARK)))
         keys = {TopicIdPartition(TOPIC_ID, at): SAVED._replace(partition=at) for at in range(partitions)}
         fields = {"prefix": PREFIX, "point": self.lost.newest, "saved_partitions": keys, "accepts_gaps": accepts_gaps}
-        self.fills = Fills(self.context, self.reader, **fields)
+        ends = {TOPIC_ID: (next_offset or saved.saved_end,) * partitions}
+        self.fills = Fills(self.context, self.reader, next_offsets=ends, **fields)
 
     async def step(self):
         """The starts of the pieces that each partition gets. A gap appears as its range."""
@@ -97,6 +98,24 @@ async def test_markers_beyond_the_saved_end_move_no_job_beyond_it(here):
     here.reports[0] = {"end": 22, "is_done": False}
     await here.steps(2)
     assert [(job.offset, job.pieces, job.is_last) for job in here.jobs] == [(20, (), True)]
+
+
+async def test_only_a_job_without_pieces_moves_the_end_beyond_the_saved_one_and_finishes_the_log(here):
+    here.fill_from(trail(0, 20), next_offset=500)
+    seen = []
+    for _ in range(2):
+        await here.step()
+        seen += [(job.offset, len(job.pieces), job.end, here.fills.finished_count()) for job in here.jobs]
+    assert seen == [(0, 2, 20, 0), (20, 0, 500, 1)]
+
+
+async def test_a_new_leader_with_a_shorter_log_gets_its_records_before_its_end_moves(here):
+    here.fill_from(trail(0, 20), next_offset=500)
+    await here.step()
+    here.reports[0] = {"end": 10, "is_done": False}
+    await here.step()
+    await here.step()
+    assert [(job.offset, len(job.pieces), job.end) for job in here.jobs] == [(10, 1, 20)]
 
 
 async def test_a_partition_waits_for_room_on_its_followers_and_says_so(here):

@@ -10,7 +10,7 @@ from raftkafka.metadata.commands import AddAcl, DeleteTopic
 from raftkafka.metadata.decide import restores, restoring_topics
 from raftkafka.model.api.backup import RestoreBackup
 from raftkafka.model.api.backup_steps import FillLogsResponse, RestoreGroupsResponse
-from raftkafka.model.backup import RestoreState
+from raftkafka.model.backup import UNUSED_OFFSETS_MIN, RestoreState
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.topics import OFFSETS_TOPIC
 from tests.unit.broker.backup.controlled import Backup, refusal
@@ -56,7 +56,7 @@ async def test_a_whole_restore_brings_back_records_offsets_and_rights_and_erases
     assert (here.names(are_closed=False), tuple(here.image.acls)) == (["orders", "bills"], ACLS)
     assert (here.offsets(), restore.report.is_complete) == ({("billing", "orders"): 7}, True)
     jobs = [(each.committing, job.offset, job.end, job.is_whole) for each in here.sent("FillLogs") for job in each.jobs]
-    assert jobs == [((7,), 0, 10, True)] * 2
+    assert jobs == [((7,), 0, 10, True)] * 2 + [((7,), 10, 10 + UNUSED_OFFSETS_MIN, True)] * 2
 
 
 async def test_one_topic_brings_back_only_its_own_offsets_under_its_new_name_and_no_rights(here):
@@ -169,7 +169,7 @@ async def test_offsets_of_a_transaction_count_only_if_it_was_committed_and_their
 async def test_no_group_skips_new_records_because_it_has_read_lost_ones(here):
     here.save(commit("ahead", 15), commit("behind", 5), changed={"orders": {"end": 20, "is_whole": False}})
     await here.restore(topic="orders")
-    assert here.offsets() == {("ahead", "orders"): 10, ("behind", "orders"): 5}
+    assert here.offsets() == {("ahead", "orders"): 20 + UNUSED_OFFSETS_MIN, ("behind", "orders"): 5}
     assert [(job.end, job.is_whole) for job in here.sent("FillLogs")[0].jobs] == [(10, False)]
 
 

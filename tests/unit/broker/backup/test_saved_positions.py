@@ -25,6 +25,7 @@ from tests.unit.broker.backup.saved_logs import PREFIX, SAVED, Saved
 from tests.unit.storage.backup.trails import trail
 
 NEW_ID = b"n" * 16
+NEXT = 500
 LOSSES = Losses(given_up=1, expired=2, last_ms=3)
 
 
@@ -49,7 +50,12 @@ async def read(here, offsets_log, *, orders=None, partitions=1, skips_damage=Fal
     trails = {OFFSETS_TOPIC: offsets_log, "orders": orders or trail(0, 30)}
     here.lost.add(1, topic("orders", partitions=partitions), "bills", OFFSETS_TOPIC, trails=trails, committing=[1])
     found = await read_positions(
-        here.reader, PREFIX, here.lost.newest, {SAVED.topic_id: NEW_ID}, skips_damage=skips_damage
+        here.reader,
+        PREFIX,
+        here.lost.newest,
+        {SAVED.topic_id: NEW_ID},
+        {NEW_ID: (NEXT,) * partitions},
+        skips_damage=skips_damage,
     )
     return found.parts
 
@@ -81,11 +87,12 @@ async def test_a_share_group_reads_a_later_partition_from_its_start_and_has_no_p
 
 async def test_no_share_group_skips_new_records_because_it_has_finished_lost_ones():
     for is_whole, (next_offset, *ranges), (expected_next, *expected) in [
-        (False, (15,), (10,)),
+        (False, (15,), (NEXT,)),
         (False, (9, (2, 3)), (9, (2, 3))),
-        (False, (15, (2, 3), (9, 11), (13, 13)), (10, (2, 3), (9, 9))),
-        (False, (15, (10, 12)), (10,)),
-        (True, (15,), (15,)),  # An operator has set this offset.
+        (False, (15, (2, 3), (9, 11), (13, 13)), (NEXT, (2, 3), (9, 9))),
+        (False, (15, (10, 12)), (NEXT,)),
+        (True, (10, (2, 3)), (NEXT, (2, 3))),
+        (True, (15,), (NEXT,)),  # An operator has set this offset.
     ]:
         here = Saved()
         saved = share_group(snapshot.encode(next_offset, spans(*ranges), 4))
@@ -97,9 +104,10 @@ async def test_no_share_group_skips_new_records_because_it_has_finished_lost_one
 # Consumer groups
 
 
-async def test_an_offset_that_an_operator_has_set_beyond_a_whole_log_stays(here):
-    (billing,) = await read(here, here.log(commit("billing", 99)))
-    assert billing.positions[0].offset == 99
+@pytest.mark.parametrize(("saved", "restored"), [(29, 29), (30, NEXT), (99, NEXT)])
+async def test_only_a_group_that_has_read_all_restored_records_moves_to_the_first_new_one(here, saved, restored):
+    (billing,) = await read(here, here.log(commit("billing", saved)))
+    assert billing.positions[0].offset == restored
 
 
 async def test_only_offsets_of_the_saved_topic_are_restored_and_none_of_an_earlier_one_of_its_name(here):
@@ -138,7 +146,9 @@ async def test_a_part_has_as_many_offsets_as_fit_even_if_each_character_takes_fo
 async def test_large_states_of_a_share_group_go_into_separate_parts(here):
     count = PART_BYTES // 2 // (len(snapshot.encode(9, spans((0, 0)))) - len(snapshot.encode(9)))
     saved = snapshot.encode(2 * count, spans(*[(2 * at, 2 * at) for at in range(count)]))
-    parts = await read(here, here.log(share_group(saved, saved, first_count=2)), partitions=2)
+    parts = await read(
+        here, here.log(share_group(saved, saved, first_count=2)), orders=trail(0, 3 * count), partitions=2
+    )
     assert [len(each.positions) for each in parts] == [1, 1]
 
 

@@ -50,7 +50,9 @@ def test_gaps_are_read_back_whatever_the_name_of_the_topic(name):
 async def test_no_gap_is_stored_if_the_store_lacks_the_restore_point_before_or_after_the_search(answers):
     context = Mock(commit=AsyncMock())
     reader = Mock(get=AsyncMock(side_effect=answers))
-    fills = Fills(context, reader, prefix="prefix", point=Mock(), saved_partitions={}, accepts_gaps=True)
+    fills = Fills(
+        context, reader, prefix="prefix", point=Mock(), saved_partitions={}, next_offsets={}, accepts_gaps=True
+    )
     fills._gap_of = AsyncMock(return_value=Gap(0, 1, ""))
     with pytest.raises(BadObjectError):
         await fills._find_gaps([KEY])

@@ -23,7 +23,7 @@ def save(context):
 
 def fill(context):
     point = SimpleNamespace(committing=())
-    fills = Fills(context, Mock(), prefix="", point=point, saved_partitions={}, accepts_gaps=False)
+    fills = Fills(context, Mock(), prefix="", point=point, saved_partitions={}, next_offsets={}, accepts_gaps=False)
     return fills._ask("id", 2, [], Mock())
 
 

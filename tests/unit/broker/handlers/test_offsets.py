@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
 from raftkafka.broker.handlers.offsets import OffsetsHandler
 from raftkafka.broker.partitions.roles import set_head
+from raftkafka.metadata.links import Mirror
+from raftkafka.model.api.links import MirrorState
 from raftkafka.model.api.offsets import (
     EARLIEST,
     LATEST,
@@ -116,6 +119,18 @@ async def test_the_end_of_an_epoch(world, shared):
 
     assert [(end(each).leader_epoch, end(each).end_offset) for each in (0, 1, 2)] == [(0, 3), (0, 3), (2, 3)]
     assert end(0, current=1).error_code is ErrorCode.FENCED_LEADER_EPOCH
+
+
+@pytest.mark.parametrize(("copied_ends", "expected"), [(None, (-1, -1)), ((), (-1, -1)), ((2,), (0, 2))])
+async def test_an_epoch_of_the_original_of_a_restored_topic_ends_with_the_copy(world, shared, copied_ends, expected):
+    topic_id, index = shared.topic_partition
+    mirror = None if copied_ends is None else Mirror(link="", state=MirrorState.PROMOTED, end_offsets=copied_ends)
+    image = replace(world.store.image, topics={topic_id: replace(world.store.image.topics[topic_id], mirror=mirror)})
+    handler = OffsetsHandler(replicas=world.replicas, store=SimpleNamespace(image=image))
+    row = OffsetForLeaderEpochPartition(topic_id=topic_id, partition=index, leader_epoch=7)
+    context = RequestContext(listener="PLAINTEXT", client_address="test", kafka_version=4)
+    (answer,) = handler.offset_for_leader_epoch(context, OffsetForLeaderEpoch(partitions=(row,))).partitions
+    assert (answer.leader_epoch, answer.end_offset) == expected
 
 
 async def test_the_end_of_an_epoch_that_only_the_store_has_is_not_guessed(world, shared):
