@@ -367,7 +367,7 @@ class PromoteLinkResponse(Response):
     `waiting_for`, without an error code, says that the others stay closed until an operator acts.
 
     RESOURCE_NOT_FOUND: there is no such link. UNKNOWN_TOPIC_OR_PARTITION: a topic is not one of the link.
-    POLICY_VIOLATION: a topic is stopped or the link is paused, so only `force` can promote it.
+    POLICY_VIOLATION: a topic is stopped or may miss tombstones, or the link is paused, so only `force` can promote it.
     """
 
     error_code: ErrorCode = ErrorCode.NONE

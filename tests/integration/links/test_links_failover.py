@@ -17,6 +17,7 @@ from raftkafka.client import Admin, NewPartitions, Producer, TopicPartition
 from raftkafka.metadata.commands import SetMirror
 from raftkafka.model.api.links import LinkState, MirrorState
 from raftkafka.model.api.topics import NewTopic
+from raftkafka.model.errors import ApiError
 from raftkafka.testing import Cluster
 from tests.integration.links.sites import SMALL, T0, Sites, sites
 from tests.support.nodes.fixtures import QUICK
@@ -114,8 +115,7 @@ async def test_a_lost_node_keeps_only_its_own_topics_closed(loss):
             assert await sites.values(name) == ["copied", *["new"] * (name == "led"), "last"]
 
 
-@pytest.mark.parametrize("force", [False, True])
-async def test_a_promotion_names_the_topics_that_may_miss_tombstones(sites, force):
+async def test_a_topic_that_may_miss_tombstones_is_promoted_only_by_force(sites):
     await sites.there.create_topic("sound")
     await sites.link()
     await sites.caught_up()
@@ -127,7 +127,10 @@ async def test_a_promotion_names_the_topics_that_may_miss_tombstones(sites, forc
         return [SetMirror(topic_id=topic.topic_id, mirror=mirror)]
 
     await running.node.parts.controller.service(Links)._context.commit(doubt)
-    notes = (await sites.promote(force=force)).notes
+    with pytest.raises(ApiError, match="delete the topic here to copy it again, or accept these keys with --force"):
+        await sites.promote()
+    await sites.admin.promote_link("l", ["t"], force=True)
+    notes = (await sites.promote()).notes
     assert [each for each in notes if "delete.retention.ms" in each] == [f"topic 't': {KEEPS_DELETED_KEYS}"]
 
 

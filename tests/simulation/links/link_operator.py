@@ -8,6 +8,7 @@ from dataclasses import replace
 from random import Random
 from typing import Final
 
+from raftkafka.metadata.links import MISSES_TOMBSTONES
 from raftkafka.model.api.links import (
     DescribedLink,
     LinkSettings,
@@ -64,7 +65,7 @@ class LinkOperator:
         return link
 
     async def promote(self, topics: tuple[str, ...] = (), *, force: bool = False) -> None:
-        """Without `force`, only the topics that have stopped are promoted by force."""
+        """Without `force`, only the topics that have stopped or may miss tombstones are promoted by force."""
         sites = self._sites
         request = PromoteLink(
             name=LINK, topics=topics, force=force, quiet_ms=self._random.choice([0, 200, 1_000]), wait_ms=WAIT_MS
@@ -93,6 +94,11 @@ class LinkOperator:
         except RaftKafkaError:
             return set()
         stopped = {each.name for each in link.topics if each.state is MirrorState.STOPPED}
+        stopped |= {
+            each.name
+            for each in link.topics
+            if each.state is MirrorState.COPYING and MISSES_TOMBSTONES in (each.problem or "")
+        }
         stopped &= set(topics or stopped)
         if stopped:
             await self.promote(tuple(sorted(stopped)), force=True)

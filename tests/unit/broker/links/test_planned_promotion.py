@@ -9,7 +9,7 @@ import pytest
 from raftkafka.broker.links.controller.promotion.planned import SOURCE_S
 from raftkafka.broker.links.controller.promotion.promotion import ANSWER_S, NOTES_MAX, SEALED_S, WAIT_MAX_S
 from raftkafka.metadata.commands import DeleteTopic
-from raftkafka.metadata.links import PRODUCER_ID_RANGE
+from raftkafka.metadata.links import MISSES_TOMBSTONES, PRODUCER_ID_RANGE
 from raftkafka.model.api.links import LinkState, MirrorState
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.topics import OFFSETS_TOPIC
@@ -271,9 +271,10 @@ async def test_a_promotion_creates_no_offsets_topic_at_the_source():
         (lambda here: here.alter_link(state=LinkState.PAUSED), (), ErrorCode.POLICY_VIOLATION),
         (lambda here: here.mark("bills", state=STOPPED), (), ErrorCode.POLICY_VIOLATION),
         (lambda here: here.mark("bills", state=FORCING), (), ErrorCode.POLICY_VIOLATION),
+        (lambda here: here.mark("bills", misses_tombstones=True), (), ErrorCode.POLICY_VIOLATION),
         (lambda here: None, ("orders", OFFSETS_TOPIC), ErrorCode.UNKNOWN_TOPIC_OR_PARTITION),
     ],
-    ids=["paused", "stopped", "forced", "not of the link"],
+    ids=["paused", "stopped", "forced", "missed tombstones", "not of the link"],
 )
 async def test_what_needs_the_operator_is_refused_at_once(change, topics, code):
     here = Standby()
@@ -293,6 +294,14 @@ async def test_a_caller_that_may_no_longer_commit_gets_the_error_and_opens_nothi
     here = Standby()
     here.meanwhile["offsets stored"] = lambda _: here.meanwhile.update(decision=refuse)
     assert (await refusal(here.promote(wait_ms=5_000))).code is code
+    assert here.states == (COPYING, COPYING)
+
+
+async def test_a_missed_tombstone_that_only_a_leader_knows_of_needs_force():
+    here = Standby()
+    ours(problem=MISSES_TOMBSTONES)(here)
+    error = await refusal(here.promote())
+    assert (error.code, error.message.endswith("--force --topic orders")) == (ErrorCode.POLICY_VIOLATION, True)
     assert here.states == (COPYING, COPYING)
 
 
@@ -365,8 +374,9 @@ async def test_many_notes_hide_no_warning_about_deleted_keys():
     for count, summary in ((NOTES_MAX, ()), (NOTES_MAX + 2, ("2 more notes",))):
         here = Standby()
         here.mark(misses_tombstones=True)
+        await here.promote("orders", force=True)
         here.source.listed = {f"g{at}": SourceGroup(1, has_members=True) for at in range(count)}
-        here.source.group_offsets = {name: {("orders", 0): (1, "")} for name in here.source.listed}
+        here.source.group_offsets = {name: {("bills", 0): (1, "")} for name in here.source.listed}
         notes = (await here.promote()).notes
         assert notes[NOTES_MAX:-1] == summary
         assert notes[-1].startswith("topic 'orders': the link was behind")

@@ -16,7 +16,7 @@ from raftkafka.broker.links.divergence import diverged
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide.links import is_copying
 from raftkafka.metadata.image import Topic
-from raftkafka.metadata.links import Link
+from raftkafka.metadata.links import MISSES_TOMBSTONES, Link
 from raftkafka.model.api.links import LinkState, MirrorState
 from raftkafka.model.api.mirrors import LedMirror
 from raftkafka.model.api.offsets import EARLIEST, LATEST
@@ -61,6 +61,13 @@ def check_promotable(link: Link, topics: Sequence[Topic]) -> None:
         if topic.mirror is not None and topic.mirror.state is MirrorState.FORCING:
             text = f"a promotion by force of topic {topic.name!r} has begun; repeat that"
             raise ApiError(ErrorCode.POLICY_VIOLATION, text)
+        if topic.mirror is not None and topic.mirror.misses_tombstones:
+            raise _keeps_deleted_keys(topic.name)
+
+
+def _keeps_deleted_keys(topic: str) -> ApiError:
+    text = f"topic {topic!r}: {MISSES_TOMBSTONES}, or accept these keys with --force --topic {topic}"
+    return ApiError(ErrorCode.POLICY_VIOLATION, text)
 
 
 def _stopped(topic: Topic, reason: str) -> ApiError:
@@ -111,6 +118,8 @@ async def _check_logs(
             report = led.get(key)
             if report is None:
                 raise not_yet(f"the leader of {_name(source_partition)} here does not answer")
+            if report.problem == MISSES_TOMBSTONES:  # The metadata lacks this doubt, as it does below feature level 11.
+                raise _keeps_deleted_keys(source_partition[0])
             _check_caught_up(source_partition, report, starts[source_partition], ends[key])
             # Sealing would end the leader's comparison. Under a quota, it may take longer than an attempt.
             if not report.is_verified and report.topic_id in copying:

@@ -72,7 +72,7 @@ def _obstacles(image: Image, topic: Topic) -> list[str]:
     if mirror.state is MirrorState.FORCING:
         texts.append("its promotion by force has begun, so any other promotion is refused; repeat that")
     if mirror.misses_tombstones:
-        texts.append(f"is no true copy for a promotion: {MISSES_TOMBSTONES}")
+        texts.append(f"is no true copy, so a promotion is refused: {MISSES_TOMBSTONES}")
     least = int(topic.configs.get("min.insync.replicas", image.defaults.min_insync_replicas))
     if _lacks_leader(image, topic):
         texts.append("has a partition without a leader here, and a promotion waits for one")
