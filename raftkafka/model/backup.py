@@ -22,10 +22,11 @@ EMPTIED_NOTE: Final = "topics that retention will empty"
 EXPIRING_NOTE: Final = "topics with records that retention may delete at once"
 """A plan's notes begin with these two texts if the request has fixed a limit of retention that deletes restored records."""
 REVOKED_USERS_NOTE: Final = "users who were deleted or changed after this point, and return with their old passwords"
+CHANGED_USERS_NOTE: Final = "users who return with the passwords that they got after this point"
 USERS_NOTE: Final = "users who return with their saved passwords"
 REVOKED_ACLS_NOTE: Final = "ACLs that were deleted after this point, and return"
 ACLS_NOTE: Final = "ACLs that return"
-RETURNING_ACCESS_NOTES: Final = (REVOKED_USERS_NOTE, USERS_NOTE, REVOKED_ACLS_NOTE, ACLS_NOTE)
+RETURNING_ACCESS_NOTES: Final = (REVOKED_USERS_NOTE, CHANGED_USERS_NOTE, USERS_NOTE, REVOKED_ACLS_NOTE, ACLS_NOTE)
 """A plan's notes begin with these texts if the restore adds users or ACLs. `rk` asks before it accepts such a plan."""
 SELECTIVE_RESTORES: Final = HELD_ELR
 """The feature level from which no node runs release 0.5.0, whose controller would ignore a restore's finer choices."""

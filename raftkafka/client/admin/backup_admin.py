@@ -11,7 +11,7 @@ from typing import Final
 
 from raftkafka.client.admin.controller_calls import ControllerCalls
 from raftkafka.model.api import backup as api
-from raftkafka.model.backup import RestoreReport, RestoreState
+from raftkafka.model.backup import REVOKED_ACLS_NOTE, REVOKED_USERS_NOTE, RestoreReport, RestoreState
 from raftkafka.model.errors import ApiError, ErrorCode
 
 _STORE_S: Final = 30.0
@@ -21,6 +21,11 @@ _OUTAGES: Final = (ErrorCode.NOT_CONTROLLER, ErrorCode.REQUEST_TIMED_OUT, ErrorC
 _OWN: Final = api.BackupSource()
 _SAVED_LIMITS: Final = {"retention.ms": "saved", "retention.bytes": "saved"}
 """The controller raises no limit that a request sets. This value sets it to what each topic had."""
+_REVOKED_NOTES: Final = (REVOKED_USERS_NOTE, REVOKED_ACLS_NOTE)
+_CANNOT_LEAVE_OUT: Final = (
+    "The controller's release would bring back revoked users or ACLs; upgrade the nodes, "
+    "or give --include-revoked, --skip-users or --skip-acls"
+)
 
 
 class BackupAdministration(ControllerCalls):
@@ -88,6 +93,7 @@ class BackupAdministration(ControllerCalls):
         accepts_expiry: bool = False,
         skips_users: bool = False,
         skips_acls: bool = False,
+        includes_revoked: bool = False,
         on_plan: Callable[[RestoreReport], bool] = lambda _: True,
     ) -> str | None:
         """Begin a restore and return its id, unless `on_plan` returns False. The cluster carries it out by itself.
@@ -97,6 +103,7 @@ class BackupAdministration(ControllerCalls):
         restore point, and the loss of what damaged objects have. Such a call also replaces a restore of the same topics
         that is stuck at such an object. The report's notes name each raised retention and each gap. A restore of
         everything adds the saved users and ACLs that the plan's notes name, unless it `skips_users` or `skips_acls`.
+        Those that were revoked after the restore point return only if it `includes_revoked`.
         """
         if accepts_expiry:
             configs = {**_SAVED_LIMITS, **(configs or {})}
@@ -111,10 +118,13 @@ class BackupAdministration(ControllerCalls):
             configs=tuple((configs or {}).items()),
             skips_users=skips_users,
             skips_acls=skips_acls,
+            includes_revoked=includes_revoked,
         )
         planned = await self._ask_controller(request, right="Alter", work_s=_STORE_S)
         if not on_plan(planned.plan):
             return None
+        if not includes_revoked and any(note.startswith(_REVOKED_NOTES) for note in planned.plan.notes):
+            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, _CANNOT_LEAVE_OUT)
         request = replace(
             request, source=replace(source, cluster=planned.prefix), at_ms=planned.plan.time_ms, is_plan=False
         )

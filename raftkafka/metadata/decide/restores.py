@@ -13,6 +13,7 @@ from typing import Any, Final
 from raftkafka.metadata import commands
 from raftkafka.metadata.commands import Command
 from raftkafka.metadata.decide import replaced_topics, restoring_topics
+from raftkafka.metadata.decide.restored_access import without_revoked
 from raftkafka.metadata.decide.restored_configs import cluster_configs
 from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
 from raftkafka.metadata.links import range_above
@@ -36,6 +37,7 @@ _LIMITS: Final = ("retention.ms", "retention.bytes")
 _CONFIG_NOTE: Final = "the request sets the config "
 _NO_USERS_NOTE: Final = "the request leaves out the saved users"
 _NO_ACLS_NOTE: Final = "the request leaves out the saved ACLs, also those that deny"
+_WITH_REVOKED_NOTE: Final = "the request includes the users and ACLs that were revoked after this point"
 _REUSED_NAME_NOTE: Final = "this cluster has just had a topic of the new name, so new records skip its offsets"
 """A restore's notes are its only record of these choices, so a later controller must find these very texts."""
 _SCHEMAS_EXIST: Final = (
@@ -178,14 +180,25 @@ def _keeps_saved(key: str, value: str) -> bool:
     return key in _LIMITS and value == SAVED_VALUE
 
 
-def skip_notes(request: RestoreBackup) -> list[str]:
-    """The notes that record which access the request leaves out. One topic has no users or ACLs in any case."""
-    skipped = {_NO_USERS_NOTE: request.skips_users, _NO_ACLS_NOTE: request.skips_acls}
-    return [note for note, applies in skipped.items() if applies and not request.topic]
+def access_notes(request: RestoreBackup) -> list[str]:
+    """The notes that record which access the request wants. One topic has no users or ACLs in any case."""
+    choices = {
+        _NO_USERS_NOTE: request.skips_users,
+        _NO_ACLS_NOTE: request.skips_acls,
+        _WITH_REVOKED_NOTE: request.includes_revoked,
+    }
+    return [note for note, applies in choices.items() if applies and not request.topic]
+
+
+def wanted_access(saved: Image, later: Sequence[Image], notes: Container[str]) -> Image:
+    """The saved metadata with the users and ACLs that a restore with these notes brings back. May pause."""
+    if _WITH_REVOKED_NOTE not in notes:
+        saved = without_revoked(saved, later)
+    return without_skipped(saved, notes)
 
 
 def without_skipped(saved: Image, notes: Container[str]) -> Image:
-    """The saved metadata without the users or ACLs that a restore with these notes leaves out."""
+    """The saved metadata without the users or ACLs that a restore with these notes skips altogether."""
     if _NO_USERS_NOTE in notes:
         saved = replace(saved, credentials={})
     if _NO_ACLS_NOTE in notes:

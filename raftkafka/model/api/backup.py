@@ -240,7 +240,8 @@ class RestoreBackup(Request["RestoreBackupResponse"]):
     Without a `topic`, everything is restored into an empty cluster. A topic gets `new_name` if that is set. The client chooses
     `restore_id`, so the request may be repeated. With `is_plan`, nothing changes. `configs` replace those of the restored
     topics. `allows_partial` accepts a partial restore point, and the loss of what damaged objects have.
-    `skips_users` and `skips_acls` leave these out of a restore of everything, and need feature level 15.
+    `skips_users` and `skips_acls` leave these out of a restore of everything, and need feature level 15. What was revoked after
+    the restore point is left out too, unless the request `includes_revoked`.
     """
 
     api_key: ClassVar[int] = 10_028
@@ -264,6 +265,7 @@ class RestoreBackup(Request["RestoreBackupResponse"]):
     configs: Annotated[tuple[tuple[str, str], ...], LAST_UNLESS_DEFAULT] = ()
     skips_users: Annotated[bool, LAST_UNLESS_DEFAULT] = False
     skips_acls: Annotated[bool, LAST_UNLESS_DEFAULT] = False
+    includes_revoked: Annotated[bool, LAST_UNLESS_DEFAULT] = False
 
 
 @frozen

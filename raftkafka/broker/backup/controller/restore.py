@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import logging
 from asyncio.tasks import sleep
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple
 
@@ -34,6 +34,7 @@ from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import AlterTopicConfigs, Command, SetRestore
 from raftkafka.metadata.decide import restores, restoring_topics
+from raftkafka.metadata.decide.restored_access import later_images
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.backup import DescribedRestore
 from raftkafka.model.backoff import Backoff
@@ -194,8 +195,7 @@ class Restorer:
             report = replace(report, is_complete=False, notes=(*report.notes, f"{_GAPS_NOTE}: {gaps}"))
 
         if not self.restore.topic:
-            wanted = restores.without_skipped(point.image, self.restore.report.notes)
-            await self._commit(lambda image: restores.add_missing(image, wanted))
+            await self._add_access(reader, prefix, point)
         done = replace(self.restore, state=RestoreState.DONE, sealed_source=b"", report=report)
 
         def open_topics(image: Image) -> list[Command]:
@@ -209,6 +209,17 @@ class Restorer:
                 _log.info("the restore has raised the retention of %s", each.text())
                 await sleep(0)
             _log.info("the restore is done: %d topics, %d bytes", report.topics, report.size_bytes)
+
+    async def _add_access(self, reader: BackupReader, prefix: str, point: Point) -> None:
+        """The newest restore point is read again, because a source that still runs may have revoked more since the plan."""
+        listed = (await reader.list_points(prefix)).get(prefix) or [point.id]
+        newest = (await reader.catalog(prefix, listed)).newest_readable.image
+
+        def add(image: Image) -> Iterator[Command]:
+            later = later_images(image, prefix, newest)
+            return restores.add_missing(image, restores.wanted_access(point.image, later, self.restore.report.notes))
+
+        await self._commit(add)
 
     async def _commit(self, plan: Plan) -> None:
         """Commit the plan's commands, unless the restore has been cancelled by their turn."""

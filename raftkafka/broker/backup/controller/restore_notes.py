@@ -11,12 +11,13 @@ from typing import Final
 from raftkafka.broker.backup.controller.point_choice import NAMES_MAX
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.metadata.decide.mirror_replicas import broker_count, fewest_replicas
+from raftkafka.metadata.decide.restored_access import without_revoked
 from raftkafka.metadata.decide.restored_configs import cluster_configs
 from raftkafka.metadata.decide.restores import config_notes, restorable
 from raftkafka.metadata.decide.tiered_configs import why_not_tiered
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.api.backup import RestoreBackup
-from raftkafka.model.backup import ACLS_NOTE, REVOKED_ACLS_NOTE, REVOKED_USERS_NOTE, USERS_NOTE
+from raftkafka.model.backup import ACLS_NOTE, CHANGED_USERS_NOTE, REVOKED_ACLS_NOTE, REVOKED_USERS_NOTE, USERS_NOTE
 from raftkafka.model.encoding.kafka_types import fitted
 from raftkafka.model.listing import some
 from raftkafka.model.rights import ANY_NAME, AclBinding, AclOperation, AclPermission, AclResourceType, PatternType
@@ -26,6 +27,7 @@ from raftkafka.storage.backup.points import Point
 
 ACCESS_NAMES_MAX: Final = 50
 """The most users or ACLs that a note lists. The operator must be able to find one that was revoked."""
+_LEFT_OUT: Final = "and need --include-revoked"
 
 
 def on_topics(context: ControllerContext, point: Point, topics: Sequence[Topic]) -> list[str]:
@@ -109,7 +111,7 @@ def _readers(acls: Sequence[AclBinding], permission: AclPermission) -> set[str]:
 
 
 def on_cluster(image: Image, point: Point, newest: Image) -> list[str]:
-    """What a restore of everything leaves out, and which access it brings back. `newest` is the backup's last metadata."""
+    """What a restore of everything leaves out, and which configs it brings back. `newest` is the backup's last metadata."""
     saved = point.image
     restored = {each.name for each in sliced(restorable(saved))}
     deleted = {each.name for each in sliced(point.departed.values())} - restored
@@ -125,25 +127,34 @@ def on_cluster(image: Image, point: Point, newest: Image) -> list[str]:
             "users who exist here, and keep their passwords": sorted(existing_users),
         }
     )
-    return notes + notes_of(
-        {"cluster-wide configs that return": configs, **_returning_access(image, saved, newest)}, ACCESS_NAMES_MAX
+    return notes + notes_of({"cluster-wide configs that return": configs}, ACCESS_NAMES_MAX)
+
+
+def on_access(image: Image, saved: Image, wanted: Image, later: Sequence[Image]) -> list[str]:
+    """Which users and ACLs of `saved` return. `wanted` has those that the request selects, and `later` what is known since.
+
+    What was revoked after the restore point has its own notes, so that a long list does not hide it.
+    """
+    valid = without_revoked(saved, later)
+    keys = [key for key in sliced(wanted.credentials) if key not in image.credentials]
+    revoked_users = {key.user for key in sliced(keys) if valid.credentials.get(key) != wanted.credentials[key]}
+    changed_users = {key.user for key in sliced(keys) if saved.credentials[key] != wanted.credentials[key]}
+    other_users = {key.user for key in sliced(keys)} - revoked_users - changed_users
+    left_out_users = {key.user for key in sliced(saved.credentials)} - {key.user for key in sliced(wanted.credentials)}
+    acls = [acl for acl in sliced(wanted.acls) if acl not in image.acls]
+    left_out_acls = [acl for acl in sliced(saved.acls) if acl not in wanted.acls and acl not in image.acls]
+    return notes_of(
+        {
+            f"users who were deleted after this point, {_LEFT_OUT}": sorted(left_out_users),
+            REVOKED_USERS_NOTE: sorted(revoked_users),
+            CHANGED_USERS_NOTE: sorted(changed_users),
+            USERS_NOTE: sorted(other_users),
+            f"ACLs that were deleted after this point, {_LEFT_OUT}": [_acl_text(acl) for acl in sliced(left_out_acls)],
+            REVOKED_ACLS_NOTE: [_acl_text(acl) for acl in sliced(acls) if acl not in valid.acls],
+            ACLS_NOTE: [_acl_text(acl) for acl in sliced(acls) if acl in valid.acls],
+        },
+        ACCESS_NAMES_MAX,
     )
-
-
-def _returning_access(image: Image, saved: Image, newest: Image) -> dict[str, list[str]]:
-    """What was revoked after the restore point has its own notes, so that a long list does not hide it."""
-    keys = [key for key in sliced(saved.credentials) if key not in image.credentials]
-    revoked_users = {key.user for key in sliced(keys) if newest.credentials.get(key) != saved.credentials[key]}
-    other_users = {key.user for key in sliced(keys)} - revoked_users
-    acls = [acl for acl in sliced(saved.acls) if acl not in image.acls]
-    revoked_acls = [_acl_text(acl) for acl in sliced(acls) if acl not in newest.acls]
-    other_acls = [_acl_text(acl) for acl in sliced(acls) if acl in newest.acls]
-    return {
-        REVOKED_USERS_NOTE: sorted(revoked_users),
-        USERS_NOTE: sorted(other_users),
-        REVOKED_ACLS_NOTE: revoked_acls,
-        ACLS_NOTE: other_acls,
-    }
 
 
 def _acl_text(acl: AclBinding) -> str:

@@ -16,7 +16,8 @@ from raftkafka.broker.backup.controller.point_choice import NAMES_MAX, time_of
 from raftkafka.broker.backup.reader import BackupReader, Catalog
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.decide.restores import restorable, skip_notes, without_skipped
+from raftkafka.metadata.decide.restored_access import later_images
+from raftkafka.metadata.decide.restores import access_notes, restorable, wanted_access, without_skipped
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.api.backup import RestoreBackup
 from raftkafka.model.backup import RestoreReport
@@ -291,9 +292,8 @@ def _report(
     context: ControllerContext, backup: Catalog, point: Point, request: RestoreBackup, notes: Sequence[str]
 ) -> RestoreReport:
     """May pause."""
-    all_notes = [*notes, *skip_notes(request)]
+    all_notes = [*notes, *access_notes(request)]
     saved = without_skipped(point.image, all_notes)
-    point = point._replace(image=saved)
     topics = restorable(saved, request.topic)
     is_complete = completeness.is_complete_for(point, request.topic)
     if not is_complete:
@@ -305,9 +305,13 @@ def _report(
     users = 0
     acls = 0
     if not request.topic:
-        users = len({each.user for each in sliced(saved.credentials)})
-        acls = len(saved.acls)
-        all_notes += restore_notes.on_cluster(context.store.image, point, backup.newest_readable.image)
+        image, newest = context.store.image, backup.newest_readable.image
+        later = later_images(image, backup.prefix, newest)
+        wanted = wanted_access(saved, later, all_notes)
+        users = len({each.user for each in sliced(wanted.credentials)})
+        acls = len(wanted.acls)
+        all_notes += restore_notes.on_cluster(image, point._replace(image=wanted), newest)
+        all_notes += restore_notes.on_access(image, saved, wanted, later)
 
     return RestoreReport(
         cluster_id=saved.cluster_id,

@@ -181,6 +181,9 @@ def verify(at: int | None, newest: bool, bootstrap_server: str, timeout_ms: int,
 )
 @click.option("--skip-users", is_flag=True, help="Leave out the saved SCRAM users.")
 @click.option("--skip-acls", is_flag=True, help="Leave out the saved ACLs, also those that deny.")
+@click.option(
+    "--include-revoked", is_flag=True, help="Also restore the users, passwords and ACLs that were revoked later."
+)
 @click.option("--yes", "-y", is_flag=True, help="Do not ask on a terminal before users and ACLs are restored.")
 @click.option("--dry-run", is_flag=True, help="Only show the plan.")
 @click.option("--no-wait", is_flag=True, help="Return when the restore has begun.")
@@ -194,6 +197,7 @@ def restore(
     partial: bool,
     skip_users: bool,
     skip_acls: bool,
+    include_revoked: bool,
     yes: bool,
     dry_run: bool,
     no_wait: bool,
@@ -244,6 +248,7 @@ def restore(
                 accepts_expiry=accept_expiry,
                 skips_users=skip_users,
                 skips_acls=skip_acls,
+                includes_revoked=include_revoked,
                 on_plan=on_plan,
             )
         except CancelledError:

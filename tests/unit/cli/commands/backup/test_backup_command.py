@@ -19,7 +19,14 @@ from raftkafka.client.admin import backup_admin
 from raftkafka.metadata.decide.restores import SAVED_VALUE
 from raftkafka.model.api import backup as api
 from raftkafka.model.api import response_of
-from raftkafka.model.backup import ACLS_NOTE, REVOKED_USERS_NOTE, RestoreReport, RestoreState
+from raftkafka.model.backup import (
+    ACLS_NOTE,
+    REVOKED_ACLS_NOTE,
+    REVOKED_USERS_NOTE,
+    USERS_NOTE,
+    RestoreReport,
+    RestoreState,
+)
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.storage.backup.names import PointId
 
@@ -114,7 +121,7 @@ def test_accepted_expiry_sets_the_limits_that_no_config_sets(controller):
     assert dict(controller.requests[-1].configs) == {"retention.ms": "5", "retention.bytes": SAVED_VALUE}
 
 
-WITH_USER = replace(PLAN, notes=(f"{REVOKED_USERS_NOTE}: mallory",))
+WITH_USER = replace(PLAN, notes=(f"{USERS_NOTE}: mallory",))
 
 
 def on_a_terminal(monkeypatch, typed, *, streams=("stdin", "stderr")):
@@ -167,6 +174,15 @@ def test_a_plan_that_gains_access_during_the_question_needs_another_answer(contr
 def test_a_script_leaves_out_users_or_acls(controller, option, skips):
     assert main(["backup", "restore", "--no-wait", option]) == 0
     assert [(each.skips_users, each.skips_acls) for each in controller.requests] == [skips] * 2
+
+
+@pytest.mark.parametrize("note", [REVOKED_USERS_NOTE, REVOKED_ACLS_NOTE])
+def test_revoked_access_needs_its_option_even_if_the_controller_would_bring_it_back(controller, capsys, note):
+    controller.plan = replace(PLAN, notes=(f"{note}: mallory",))
+    assert main(["backup", "restore", "--no-wait", "--yes"]) == 1
+    assert ("--include-revoked" in capsys.readouterr().err, begun(controller)) == (True, [])
+    assert main(["backup", "restore", "--no-wait", "--include-revoked"]) == 0
+    assert [each.includes_revoked for each in begun(controller)] == [True]
 
 
 def test_a_restore_with_gaps_names_them_when_it_ends(controller, capsys):
