@@ -13,6 +13,7 @@ from itertools import islice
 from typing import Final
 
 from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
+from raftkafka.model.copied_records import expires_soon
 from raftkafka.model.errors import ApiError, CorruptionError, StartupError
 from raftkafka.model.escaping import shell_command
 from raftkafka.model.frozen import frozen
@@ -127,8 +128,9 @@ def _is_visible(log: KafkaLog, found: Found) -> bool:
 
 def _expiries(log: KafkaLog, oldest: _Segment, config: LogConfig, now_ms: int) -> Iterator[_Loss]:
     """Applies the rules of `storage.cleanup.retention`. A segment without timestamps is as old as its copy."""
-    if oldest.newest_ms >= 0 and 0 <= config.retention_ms < (age_ms := now_ms - oldest.newest_ms):
-        effect = f"would delete records of {log.name} at once, beginning with a segment that is {_span(age_ms)} old"
+    if oldest.newest_ms >= 0 and expires_soon(age_ms := now_ms - oldest.newest_ms, config.retention_ms):
+        when = "at once" if age_ms > config.retention_ms else "within an hour"
+        effect = f"would delete records of {log.name} {when}, beginning with a segment that is {_span(age_ms)} old"
         yield _Loss(key="retention.ms", value=config.retention_ms, effect=effect, remedy="retention.ms=-1")
     sizes = [os.path.getsize(each.path) for each in log.segments[oldest.place :]]
     if 0 <= config.retention_bytes <= sum(sizes[1:]):

@@ -40,6 +40,18 @@ async def test_only_a_whole_file_is_resent_and_only_its_decided_records(shared_s
     assert binary["value_base64"] == "/w=="
 
 
+async def test_nothing_is_resent_if_retention_would_delete_a_record(shared_single, tmp_path):
+    lines = [{"topic": "expiring", "value": "new"}, {"topic": "expiring", "timestamp": 5, "value": "old"}]
+    (file := tmp_path / "left-behind.jsonl").write_text("".join(f"{json.dumps(each)}\n" for each in lines))
+    words = ("link", "resend", file, "--topic", "expiring")
+    refused = await rk_async(*words, servers=shared_single.bootstrap, code=1)
+    assert ("line 2 is" in refused.stderr, "retention.ms=-1" in refused.stderr) == (True, True)
+    async with Admin(shared_single.bootstrap) as admin:
+        (end,) = (await admin.list_offsets({TopicPartition("expiring", 0): LATEST})).values()
+    assert end.offset == 0
+    assert "produced 2 records" in (await rk_async(*words, "--accept-expiry", servers=shared_single.bootstrap)).stdout
+
+
 def write_noise(file, topic, sizes):
     values = [b64encode(random.randbytes(size)).decode() for size in sizes]
     file.write_text(

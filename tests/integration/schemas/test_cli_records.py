@@ -97,18 +97,23 @@ def test_a_topic_is_copied_exactly(shell: Shell) -> None:
         {"partition": 0, "offset": 1, "timestamp": -1, "key": None, "value": "", "headers": []},
         {"partition": 1, "offset": 0, "timestamp": 9, "key_base64": "gA==", "value": '{\n"a":1.0}\r\n', "headers": []},
     ]
-    shell.run("produce source --format json", lines(*records))
+    shell.run("produce source --format json --accept-expiry", lines(*records))
     saved = shell.run(f"consume source {ALL} --format json --decode").stdout
-    shell.run("produce copy --format json", saved)
+    shell.run("produce copy --format json --accept-expiry", saved)
     copied = sorted(shell.documents(f"consume copy {ALL}"), key=lambda each: each["partition"])
     assert copied == [{"topic": "copy"} | each for each in records]
-    assert "1 records name a missing partition" in shell.run("produce narrow --format json", saved).stderr
+    assert (
+        "1 records name a missing partition" in shell.run("produce narrow --format json --accept-expiry", saved).stderr
+    )
     assert len(shell.cluster.records("narrow")) == 3
 
 
 def test_recent_records_are_found_across_partitions(shell: Shell) -> None:
     places = enumerate([0, 1, 1, 0, 1, 1, 1, 0])
-    shell.run("produce recent --format json", lines(*[{"partition": p, "timestamp": n, "value": n} for n, p in places]))
+    shell.run(
+        "produce recent --format json --accept-expiry",
+        lines(*[{"partition": p, "timestamp": n, "value": n} for n, p in places]),
+    )
     assert shell.run("consume recent --last 5 --until-end").stdout.split() == list("34567")
     assert shell.run("consume recent --last 99 --max-messages 2").stdout.split() == list("01")
     assert shell.run("consume recent --last 2 --partition 0 --until-end --format offset").stdout == "0\t1\t3\n0\t2\t7\n"

@@ -71,6 +71,7 @@ async def refusal(node: Node, *sources):
     [
         (OLD, {}, "retention.ms=604800000 (the default here) would delete records of t-0 at once, beginning with a segment that is 30 days old"),
         (OLD, BOTH, "retention.ms=604800000"),
+        (OLD, {"retention.ms": str(30 * 86_400_000 + 1_800_000)}, "would delete records of t-0 within an hour"),
         ({0: [marker(1, 0, COMMIT)], 1: [record(1, days=9)]}, {}, "9 days old"),
         (FRESH, {"retention.bytes": str(2 * SIZE)}, f"retention.bytes={2 * SIZE} would delete records of t-0 at once"),
         ({0: [record(0)]}, {"retention.bytes": "0"}, "retention.bytes=0"),

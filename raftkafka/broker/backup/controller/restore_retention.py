@@ -21,6 +21,7 @@ from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.backup_steps import Piece
 from raftkafka.model.backup import EMPTIED_NOTE, EXPIRING_NOTE
+from raftkafka.model.copied_records import KEPT_MIN_MS
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import sliced
@@ -29,8 +30,6 @@ from raftkafka.record.copying import is_filler
 from raftkafka.record.header import HEADER_BYTES, iter_headers, read_header
 from raftkafka.storage.backup.points import Point
 
-KEPT_MIN_MS: Final = 3_600_000
-"""No restored record expires sooner after its topic has opened."""
 KEPT_MAX_MS: Final = 86_400_000
 """A raised limit keeps the oldest record for as long again as it is old, up to this. So a busy topic at most doubles."""
 PLAN_PROBES_MAX: Final = 200

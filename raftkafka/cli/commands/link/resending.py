@@ -8,16 +8,17 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
 from raftkafka._input_files import checked_path
 from raftkafka.cli.commands.produce.records import Draft, Drafts
+from raftkafka.cli.commands.produce.retention import RetentionGuard, configs_of
 from raftkafka.cli.commands.produce.sizes import with_remedy
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.producer.producer import Producer
-from raftkafka.client.types import RecordMetadata
+from raftkafka.client.types import RecordMetadata, WallClock
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.terminal.output import counted, sentence
 from raftkafka.text_formats.lines import LINE_MAX_BYTES, read_file, read_groups
@@ -53,13 +54,28 @@ class Salvaged:
         limits = await admin.describe_topic_config("max.message.bytes", self.counts)
         return min([int(limits.get(topic) or 0) for topic in self.counts])
 
-    async def resend(self, limit_bytes: int, **settings: Any) -> None:
-        """Send the records through a producer with these settings. Raises RaftKafkaError and OSError."""
+    async def check_retention(self, admin: Admin, partitions: Mapping[str, int]) -> None:
+        """Raises ExpiryError if a topic would soon delete one of the records."""
+        guards = {
+            topic: RetentionGuard(topic, await configs_of(admin, topic), partitions=count, now_ms=WallClock().now_ms)
+            for topic, count in partitions.items()
+        }
+        async for topic, draft in self._records():
+            guards[topic].admit(draft, _place(draft, partitions[topic]))
+
+    async def resend(
+        self, limit_bytes: int, check: Callable[[Mapping[str, int]], Awaitable[None]], **settings: Any
+    ) -> None:
+        """Send the records through a producer with these settings. Raises RaftKafkaError and OSError.
+
+        `check` gets each topic's number of partitions before the first record is sent, when missing topics have been created.
+        """
         # The producer does not split a batch that is refused. The other half is room for its header.
         large_bytes = min(_BATCH_BYTES_MAX, limit_bytes // 2)
         # A record may have met its topic's size limit only because it was compressed.
         async with Producer(**_SETTINGS, compression_type="zstd", batch_size=large_bytes, **settings) as producer:
             partitions = {topic: await producer.partitions_for(topic) for topic in self.counts}
+            await check(partitions)
             try:
                 async for topic, draft in self._records():
                     is_large = len(draft.line) > large_bytes
@@ -101,13 +117,11 @@ class Salvaged:
             elif self._failure is None:
                 self._failure = RaftKafkaError(f"line {draft.number}: {sentence(with_remedy(error, topic))}")
 
-        # The lost site may have added partitions. Their records are placed by their keys.
-        exists = draft.partition is not None and draft.partition < partitions
         sent = producer.send(
             topic,
             draft.value,
             key=draft.key,
-            partition=draft.partition if exists else None,
+            partition=_place(draft, partitions),
             timestamp_ms=draft.timestamp_ms,
             headers=draft.headers,
         )
@@ -132,6 +146,11 @@ class Salvaged:
                             yield topic, draft
         except ValueError as error:
             raise RaftKafkaError(f"{self._path} is not the output of `rk link salvage`: {error}") from None
+
+
+def _place(draft: Draft, partitions: int) -> int | None:
+    """The lost site may have added partitions. Their records are placed by their keys."""
+    return draft.partition if draft.partition is not None and draft.partition < partitions else None
 
 
 async def _settle(producer: Producer) -> None:

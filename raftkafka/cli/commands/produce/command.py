@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 @click.option("--schema-version", metavar="N", type=click.IntRange(min=1), help="Of --subject; default: the latest.")
 @click.option("--message", metavar="NAME", help="The Protobuf message of --subject; default: the first.")
 @click.option("--repartition", is_flag=True, help="With --format json: choose partitions by key, not as given.")
+@click.option("--accept-expiry", is_flag=True, help="With --format json: also write what retention will soon delete.")
 @click.option("--partition", metavar="N", type=click.IntRange(min=0), help="Default: spread, or by key.")
 @click.option("--key-separator", help="The text before this separator is the record's key; \\t is a tab.")
 @click.option("--header", "headers", metavar="NAME=VALUE", multiple=True, help="A header of every record; repeatable.")
@@ -69,6 +70,7 @@ def produce(
     key_subject: str | None,
     schema_version: int | None,
     message: str | None,
+    accept_expiry: bool,
     key_separator: str | None,
     headers: Sequence[str],
     acks: str,
@@ -85,8 +87,10 @@ def produce(
     The lines of one partition keep their order; the command ends when all are acknowledged. A topic that is missing is created where the brokers allow it.
     A record may be as large as the topic's max.message.bytes allows.
     """
+    from raftkafka.cli.admin import admin_of
     from raftkafka.cli.command_config import tuned
     from raftkafka.cli.commands.produce.records import Drafts
+    from raftkafka.cli.commands.produce.retention import Configs, configs_of
     from raftkafka.cli.commands.produce.sending import Sending
     from raftkafka.cli.commands.produce.text import Text
     from raftkafka.terminal.session import run
@@ -99,6 +103,7 @@ def produce(
         ("message", "--subject", subject is not None),
         ("key_subject", "--key-separator or --format json", documents or key_separator),
         ("repartition", "--format json without --partition", documents and given["partition"] is None),
+        ("accept_expiry", "--format json", documents),
         ("key_separator", "--format value", not documents),
     ):
         if was_typed(name) and not is_given:
@@ -114,6 +119,10 @@ def produce(
                 found["value"] = await encoder_of(*tools, subject, schema_version, message)
             yield found
 
+    async def read_configs() -> Configs | None:
+        async with admin_of(bootstrap_server, timeout_ms) as admin:
+            return await configs_of(admin, given["topic"])
+
     # JSON is text, and its line ends are no part of a record.
     is_json = documents or subject is not None
     separator = None if key_separator is None else unescaped(key_separator).encode()
@@ -122,6 +131,7 @@ def produce(
         drafts=Drafts(documents=documents, key_separator=separator),
         headers=_headers(headers),
         places_known=acks != "0",
+        read_configs=read_configs if documents and not accept_expiry else None,
         **given,
     )
     settings = tuned(

@@ -60,6 +60,12 @@ class Drafts:
         """Whether each line is a value as it stands."""
         return not (self._documents or self._key_separator or self.encoders)
 
+    def unencoded(self) -> Drafts:
+        """For another pass over the same input. It needs no registry, because keys and values stay JSON."""
+        other = Drafts(documents=self._documents, key_separator=self._key_separator)
+        other.encoders = dict.fromkeys(self.encoders, _keep_json)
+        return other
+
     def notices(self) -> Iterator[str]:
         if self._key_separator and self._without_key:
             separator = self._key_separator.decode("utf-8", "replace")
@@ -155,6 +161,10 @@ def _from_console(exported: dict[str, Any]) -> dict[str, Any]:
             for each in headers
         ]
     return document
+
+
+async def _keep_json(documents: Sequence[bytes], _: Sequence[Origin] = (), /) -> list[bytes | str]:
+    return list(documents)
 
 
 def _bytes(document: dict[str, Any], name: str) -> bytes | None:

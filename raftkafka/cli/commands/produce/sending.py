@@ -5,19 +5,22 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
-from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, AsyncExitStack, contextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, aclosing, contextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from json import dumps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from raftkafka.cli.commands.produce.acknowledgements import DeliveryReport
+from raftkafka.cli.commands.produce.lookahead import Groups, held_back, second_reading
 from raftkafka.cli.commands.produce.records import Draft, Drafts
+from raftkafka.cli.commands.produce.retention import Configs, RetentionGuard
 from raftkafka.cli.commands.produce.sizes import LARGE_LINE_BYTES, for_large_lines, with_remedy
 from raftkafka.cli.commands.produce.text import Text
 from raftkafka.client.producer.producer import Producer
-from raftkafka.client.types import BatchMetadata, Headers, RecordMetadata
+from raftkafka.client.types import BatchMetadata, Headers, RecordMetadata, WallClock
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.rate import Pace
 from raftkafka.terminal.live_line import LiveLine
@@ -44,6 +47,8 @@ class Sending:
     headers: Headers
     rate: float | None
     places_known: bool
+    read_configs: Callable[[], Awaitable[Configs | None]] | None
+    """Gets the topic's configs. It is None if its retention is not to be checked."""
 
     def __post_init__(self) -> None:
         self._pace = None if self.rate is None else Pace(self.rate, time.monotonic)
@@ -52,6 +57,7 @@ class Sending:
         self._is_typed = self.file is None and sys.stdin.isatty()
         self._shown_at = time.monotonic()
         self._failure: BaseException | None = None
+        self._guard: RetentionGuard | None = None
         self._stack = AsyncExitStack()
         self._large_producer: Producer | None = None
         """Started for the first large line. The other lines stay in requests of the usual size."""
@@ -74,7 +80,7 @@ class Sending:
                     missing = no_partition(self.topic, self.partition, self._partitions)
                     raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, missing)
                 try:
-                    async for group in self.text.groups(chunks):
+                    async for group in await self._guarded(self.text.groups(chunks)):
                         for part in (group,) if self._pace is None else self._pace.steps(group):
                             if self._failure is not None:
                                 break
@@ -111,6 +117,39 @@ class Sending:
         if not json and (interrupted or not sys.stdin.isatty()):
             say(f"{self._report.lines} lines in {self._report.seconds:.2f} s")
         return 0
+
+    async def _guarded(self, groups: Groups) -> Groups:
+        """Refuse a copy that would expire, as early as the input allows. Raises ExpiryError, as the result may."""
+        if self.read_configs is None:
+            return groups
+        new_guard = partial(
+            RetentionGuard,
+            self.topic,
+            await self.read_configs(),
+            partitions=self._partitions,
+            now_ms=WallClock().now_ms,
+        )
+        early_guard, drafts = new_guard(), self.drafts.unencoded()
+        if not early_guard.has_limits:
+            return groups
+        self._guard = new_guard()
+        chunks = second_reading(self.file)
+
+        async def examine(group: list[bytes]) -> bool:
+            found, problem = await drafts.of(group)
+            for each in found:
+                early_guard.admit(each, self._place(each))
+            # A pipe whose lines have no timestamps is no copy, and must not wait.
+            is_live = chunks is None and bool(found) and all(each.timestamp_ms is None for each in found)
+            return problem is None and not is_live
+
+        if chunks is None:
+            return await self._stack.enter_async_context(aclosing(held_back(groups, examine)))
+        with suppress(ValueError):  # The second pass reports it, after it has sent the earlier lines.
+            async for group in self.text.silent().groups(chunks):
+                if not await examine(group):
+                    break
+        return groups
 
     async def _send_alone(self, usual: Producer, group: Sequence[bytes], settings: Mapping[str, Any]) -> None:
         """Send a large line after all earlier ones, and await its outcome: if it is refused, no later line is written."""
@@ -156,13 +195,17 @@ class Sending:
                 if self._succeeded(future):
                     self._acknowledged(future.result().partition, future.result().offset, [text])
 
+            partition = self._place(each)
+            if self._guard is not None:
+                self._guard.admit(each, partition)
+            self._moved += self.partition is None and partition not in (None, each.partition)
             self._taken += 1
             try:
                 producer.send(
                     self.topic,
                     each.value,
                     key=each.key,
-                    partition=self._place(each),
+                    partition=partition,
                     timestamp_ms=each.timestamp_ms,
                     headers=(*each.headers, *self.headers),
                 ).add_done_callback(done)
@@ -175,7 +218,6 @@ class Sending:
         """Records of one partition stay together, which keeps their order."""
         if self.partition is not None or self.repartition or draft.partition is None:
             return self.partition
-        self._moved += draft.partition >= self._partitions
         return draft.partition % self._partitions
 
     def _show_progress(self) -> None:

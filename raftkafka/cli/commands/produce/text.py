@@ -28,6 +28,10 @@ class Text:
         self._tell = None if convert else tell
         self._is_plain = True
 
+    def silent(self) -> Text:
+        """For another pass over the same input."""
+        return Text(convert=self._convert, tell=None)
+
     async def groups(self, chunks: AsyncIterator[bytes]) -> AsyncIterator[list[bytes]]:
         """Like `read_groups`. Raises ValueError also for damaged UTF-16."""
         async for group in read_groups(self._in_utf_8(chunks)):
