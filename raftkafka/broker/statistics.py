@@ -161,13 +161,13 @@ class StatisticsReader:
             found = found.with_files(CheckNodeFilesResponse(problems=self._files.known_problems()))
         return replace(counts, risks=found.risks)
 
-    def _lag(self, topic: str, partition: PartitionIndex, offset: Offset) -> int | None:
+    def _lag(self, topic: str, partition: PartitionIndex, offset: Offset | None) -> int | None:
         topic_id = self._store.image.topic_ids.get(topic)
         replica = None if topic_id is None else self._replicas.get(TopicIdPartition(topic_id, partition))
         if replica is None or replica.offline is not None or replica.state is None:
             return None
         # A follower's high watermark lags by one fetch, so it may be below the committed offset.
-        return max(0, replica.high_watermark - offset)
+        return max(0, replica.high_watermark - (replica.earliest_offset if offset is None else offset))
 
 
 def _partition(partition: Partition) -> PartitionStatistics:

@@ -59,14 +59,15 @@ def plan_commit(
     topic_ids: Mapping[str, TopicId],
     metadata_max_bytes: int,
     now_ms: TimestampMs,
+    known_partitions: Callable[[str], int] = lambda _: 0,
 ) -> CommitPlan:
-    """Each offset gets the id that its topic has in `topic_ids`."""
+    """Each offset gets the id that its topic has in `topic_ids`, and the `known_partitions` of that topic."""
     records: list[OffsetRecord] = []
     topics: list[api.OffsetCommitTopicResponse] = []
     reaches_group = not any(topic.partitions for topic in request.topics)
     for topic in sliced(request.topics):
         answers: list[api.OffsetCommitPartitionResponse] = []
-        topic_id = topic_ids.get(topic.name, NO_TOPIC_ID)
+        topic_id, known = topic_ids.get(topic.name, NO_TOPIC_ID), known_partitions(topic.name)
         for each in sliced_rows(topic.partitions):
             metadata = each.committed_metadata or ""
             refusal = why_not(topic, each)
@@ -82,6 +83,7 @@ def plan_commit(
                     metadata=metadata,
                     commit_timestamp_ms=now_ms,
                     topic_id=topic_id,
+                    known_partitions=known,
                 )
                 records.append(
                     OffsetRecord(group_id=request.group_id, topic=topic.name, partition=each.partition, value=value)

@@ -6,7 +6,7 @@ committed.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 
 from raftkafka.group import consumer_protocol
@@ -21,11 +21,19 @@ from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.api.groups import DescribedGroup, DescribedMember, ListedGroup
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NO_EPOCH, NO_TIMESTAMP, GroupId, PartitionIndex, TopicId
+from raftkafka.model.ids import NO_EPOCH, NO_TIMESTAMP, GroupId, Offset, PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 
 _E = ErrorCode
 _PLACES_PER_STEP = 500
+
+StartOf = Callable[[TopicIdPartition], Offset]
+"""Returns the earliest offset of an added partition."""
+
+
+def from_zero(_: TopicIdPartition) -> Offset:
+    """The `StartOf` of logs from which nothing was deleted."""
+    return Offset(0)
 
 
 @frozen
@@ -58,7 +66,9 @@ class Group:
 
     # Offsets
 
-    def fetch(self, wanted: api.OffsetFetchGroup, *, require_stable: bool = False) -> api.OffsetFetchGroupResponse:
+    def fetch(
+        self, wanted: api.OffsetFetchGroup, *, require_stable: bool = False, start_of: StartOf = from_zero
+    ) -> api.OffsetFetchGroupResponse:
         """The offsets as they are at the time of the call; may pause after that.
 
         `require_stable` withholds offsets that an open transaction is about to replace (KIP-447).
@@ -75,7 +85,8 @@ class Group:
                 offsets, ids = known.get(name, {}), self.offsets.live.ids(name)
                 partitions = _live_partitions(offsets, ids) if named is None else named
                 if partitions or named is not None:
-                    asked.setdefault(name, []).extend([_fetched(offsets, each, ids) for each in sliced(partitions)])
+                    rows = [_fetched(offsets, each, ids, start_of) for each in sliced(partitions)]
+                    asked.setdefault(name, []).extend(rows)
         topics = [
             api.OffsetFetchTopicResponse(name=name, partitions=tuple(rows)) for name, rows in sliced(asked.items())
         ]
@@ -214,7 +225,10 @@ def _live_partitions(
 
 
 def _fetched(
-    offsets: dict[PartitionIndex, CommittedOffset | None], partition: PartitionIndex, live_ids: tuple[TopicId, ...]
+    offsets: dict[PartitionIndex, CommittedOffset | None],
+    partition: PartitionIndex,
+    live_ids: tuple[TopicId, ...],
+    start_of: StartOf,
 ) -> api.OffsetFetchPartitionResponse:
     value = offsets.get(partition)
     if value is None:
@@ -224,7 +238,7 @@ def _fetched(
         return api.OffsetFetchPartitionResponse(partition=partition)
     return api.OffsetFetchPartitionResponse(
         partition=partition,
-        committed_offset=value.offset,
+        committed_offset=start_of(TopicIdPartition(value.topic_id, partition)) if value.is_start else value.offset,
         committed_leader_epoch=NO_EPOCH if value.leader_epoch == COPIED_EPOCH else value.leader_epoch,
         metadata=value.metadata,
     )

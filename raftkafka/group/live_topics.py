@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
+from raftkafka.group.added_partitions import Growth
 from raftkafka.model.ids import NO_TOPIC_ID, TopicId
 from raftkafka.model.slices import sliced_sparsely
 
@@ -21,10 +22,17 @@ class LiveTopics:
     """An offset without an id comes from an earlier release or from Kafka. It belongs to the topic that had its name when
     the coordinator took over.
 
-    `current` returns the ids of the topics by their names, and `at_takeover` has those of that moment.
+    `current` returns the ids of the topics by their names, and `at_takeover` has those of that moment. `growth_of` returns
+    None unless the topic has gained partitions.
     """
 
-    def __init__(self, current: Callable[[], Mapping[str, TopicId]], at_takeover: Mapping[str, TopicId]) -> None:
+    def __init__(
+        self,
+        current: Callable[[], Mapping[str, TopicId]],
+        at_takeover: Mapping[str, TopicId],
+        growth_of: Callable[[str], Growth | None] = lambda _: None,
+    ) -> None:
+        self.growth_of = growth_of
         self._current = current
         self._at_takeover = at_takeover
         self._kept: dict[str, TopicId] = {}

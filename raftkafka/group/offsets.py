@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from dataclasses import field, replace
 from typing import Any, Final, TypeVar
 
+from raftkafka.group.added_partitions import Growth
 from raftkafka.group.live_topics import DELETED_TOPIC_ID, WITHOUT_METADATA, LiveTopics
 from raftkafka.group.records import CommittedOffset, OffsetRecord
 from raftkafka.model.frozen import mutable
@@ -24,6 +25,7 @@ NO_TOPICS: Final[frozenset[str]] = frozenset()
 
 _V = TypeVar("_V")
 _ByTopic = dict[str, dict[PartitionIndex, _V]]
+_Change = tuple[TopicPartitionTuple, CommittedOffset | None]
 _Held = dict[int, tuple[int, OffsetRecord | None]]
 """By producer id, with a number that rises in the order of the log. None is an offset that a later one has replaced. As
 in Kafka, the partition still counts as undecided.
@@ -68,10 +70,38 @@ class CommittedOffsets:
         rows = self._offsets.get(topic)
         return None if rows is None else rows.get(partition)
 
+    def _live_in(self, topic: str) -> Iterator[CommittedOffset]:
+        ids = self.live.ids(topic)
+        return (each for each in self._offsets.get(topic, {}).values() if each.topic_id in ids)
+
+    def known_partitions(self, topic: str, growth: Growth) -> int:
+        """The number that the topic's next offset must store."""
+        return growth.known(self._live_in(topic))
+
+    def missing_starts(self, topic: str) -> dict[PartitionIndex, CommittedOffset]:
+        """The starts of the added partitions in which no offset is committed yet."""
+        growth = self.live.growth_of(topic)
+        if growth is None or self.known_partitions(topic, growth) >= growth.partition_count:
+            return {}
+        start = growth.start(list(self._live_in(topic)))
+        added = map(PartitionIndex, range(start.known_partitions, growth.partition_count))
+        return {each: start for each in added if self.get(topic, each) is None}
+
+    def knowing(self, growth: Growth, among: Iterable[TopicPartitionTuple]) -> list[_Change]:
+        """These offsets once they know all partitions, if that changes them. Offsets that are changing have to wait."""
+        return [
+            (place, replace(value, topic_id=growth.topic_id, known_partitions=growth.partition_count))
+            for place in among
+            if (value := self.get(*place)) is not None
+            and growth.known_to(value) < growth.partition_count
+            and value.expire_timestamp_ms == NO_TIMESTAMP
+            and not self.is_changing(*place)
+        ]
+
     @contextmanager
     def view(self, topics: Iterable[str] | None, *, require_stable: bool) -> Iterator[_ByTopic[CommittedOffset | None]]:
         """The offsets of these topics, or of all, which stay as they are now while the view is open. The reader must skip
-        those that are dead.
+        those that are dead. The view includes the starts that the log still lacks.
 
         With `require_stable`, None stands for an undecided offset.
         """
@@ -79,6 +109,7 @@ class CommittedOffsets:
         view: dict[str, Any] = (
             offsets.copy() if topics is None else {each: offsets[each] for each in topics if each in offsets}
         )
+        view |= {name: rows | starts for name, rows in view.items() if (starts := self.missing_starts(name))}
         if require_stable and undecided:
             for name in undecided if topics is None else [each for each in topics if each in undecided]:
                 ids = self.live.ids(name)
@@ -180,13 +211,11 @@ class CommittedOffsets:
                 if record is not None and record.value is not None:
                     held[producer_id] = number, replace(record, value=replace(record.value, topic_id=DELETED_TOPIC_ID))
 
-    def corrections(
-        self, among: Iterable[TopicPartitionTuple]
-    ) -> list[tuple[TopicPartitionTuple, CommittedOffset | None]]:
+    def corrections(self, among: Iterable[TopicPartitionTuple]) -> list[_Change]:
         """What the log should get for these keys: None if all their offsets are dead, or else the offset with the topic id
         that it lacks. A key has to wait if its record would follow, and so replace, one that is live or in flight.
         """
-        found: list[tuple[TopicPartitionTuple, CommittedOffset | None]] = []
+        found: list[_Change] = []
         for topic, partition in among:
             value, held = self._stored(topic, partition), self._undecided.get(topic, {}).get(partition)
             if (value is None and held is None) or partition in self._on_their_way.get(topic, ()):

@@ -7,7 +7,7 @@ values. A record without a value is a tombstone. `consumer.codec` has the record
 
 A log that was adopted from another cluster has that cluster's topic ids. So a second tagged field, which Kafka skips, has
 the *origin* of an id: the first bytes of the id of the `__consumer_offsets` to which the offset was written. The id counts
-only in that topic.
+only in that topic, and so does a third field with the partitions that the group knows (`added_partitions`).
 """
 
 from __future__ import annotations
@@ -53,6 +53,7 @@ READ_VERSION_MAX: Final = 4
 """Applies to both offset and group values."""
 FLEXIBLE_VERSION: Final = 4
 TOPIC_ID_TAG: Final = 0
+KNOWN_TAG: Final = 126
 ORIGIN_TAG: Final = 127
 """The last tag that takes one byte. Kafka counts its tags from 0."""
 ORIGIN_BYTES: Final = 4
@@ -63,6 +64,10 @@ _KEY_HEAD: Final = Struct(">hh")
 _VALUE_HEAD: Final = Struct(">hqi")
 _VALUE_TAIL: Final = Struct(f">q3s{UUID_BYTES}s2s{ORIGIN_BYTES}s")
 _BEFORE_TOPIC_ID: Final = bytes((2, TOPIC_ID_TAG, UUID_BYTES))  # the number of tagged fields, a tag and a size
+_KNOWN: Final = Struct(">i?")
+_LONG_TAIL: Final = Struct(f">q3s{UUID_BYTES}s2si?2s{ORIGIN_BYTES}s")
+_BEFORE_THREE_TAGS: Final = bytes((3, TOPIC_ID_TAG, UUID_BYTES))
+_BEFORE_KNOWN: Final = bytes((KNOWN_TAG, _KNOWN.size))
 _BEFORE_ORIGIN: Final = bytes((ORIGIN_TAG, ORIGIN_BYTES))
 _INT16: Final = Struct(">h")
 _INT32: Final = Struct(">i")
@@ -85,6 +90,10 @@ class CommittedOffset:
     commit_timestamp_ms: TimestampMs
     expire_timestamp_ms: TimestampMs = NO_TIMESTAMP
     topic_id: TopicId = NO_TOPIC_ID
+    known_partitions: int = 0
+    """The topic's partitions from this number on were added later. 0 if the writer has not stored it."""
+    is_start: bool = False
+    """The offset was not committed: it stands for the earliest offset of an added partition."""
 
 
 @frozen
@@ -212,10 +221,11 @@ def _encode_offset(record: OffsetRecord, offsets_topic_id: TopicId) -> tuple[byt
     head = _VALUE_HEAD.pack(OFFSET_VALUE_VERSION, value.offset, value.leader_epoch)
     head += unsigned_varint(len(metadata) + 1) + metadata if metadata else b"\1"
     # The format cuts the last id to ORIGIN_BYTES.
-    tail = _VALUE_TAIL.pack(
-        value.commit_timestamp_ms, _BEFORE_TOPIC_ID, value.topic_id, _BEFORE_ORIGIN, offsets_topic_id
-    )
-    return key, head + tail
+    time_ms, topic_id = value.commit_timestamp_ms, value.topic_id
+    if not value.known_partitions:
+        return key, head + _VALUE_TAIL.pack(time_ms, _BEFORE_TOPIC_ID, topic_id, _BEFORE_ORIGIN, offsets_topic_id)
+    known = _BEFORE_KNOWN, value.known_partitions, value.is_start
+    return key, head + _LONG_TAIL.pack(time_ms, _BEFORE_THREE_TAGS, topic_id, *known, _BEFORE_ORIGIN, offsets_topic_id)
 
 
 def _key_start(group_id: str, topic: str) -> bytes:
@@ -235,20 +245,25 @@ def _fitting(text: str) -> bytes:
 
 
 def _decode_offset(reader: Reader, offsets_topic_id: TopicId) -> CommittedOffset:
-    return CommittedOffset(
-        offset=Offset(reader.int64()),
-        leader_epoch=LeaderEpoch(reader.int32()) if reader.version >= 3 else NO_EPOCH,
-        metadata=reader.string(),
-        commit_timestamp_ms=TimestampMs(reader.int64()),
-        expire_timestamp_ms=TimestampMs(reader.int64()) if reader.version == 1 else NO_TIMESTAMP,
-        topic_id=_own_topic_id(reader.end_of_structure(), offsets_topic_id),
-    )
-
-
-def _own_topic_id(tagged: dict[int, bytes], offsets_topic_id: TopicId) -> TopicId:
+    offset = Offset(reader.int64())
+    leader_epoch = LeaderEpoch(reader.int32()) if reader.version >= 3 else NO_EPOCH
+    metadata, commit_timestamp_ms = reader.string(), TimestampMs(reader.int64())
+    expire_timestamp_ms = TimestampMs(reader.int64()) if reader.version == 1 else NO_TIMESTAMP
+    tagged = reader.end_of_structure()
     if tagged.get(ORIGIN_TAG) != offsets_topic_id[:ORIGIN_BYTES]:
-        return NO_TOPIC_ID
-    return TopicId(tagged.get(TOPIC_ID_TAG, NO_TOPIC_ID))
+        tagged = {}
+    known = tagged.get(KNOWN_TAG, b"")
+    known_partitions, is_start = _KNOWN.unpack(known) if len(known) == _KNOWN.size else (0, False)
+    return CommittedOffset(
+        offset=offset,
+        leader_epoch=leader_epoch,
+        metadata=metadata,
+        commit_timestamp_ms=commit_timestamp_ms,
+        expire_timestamp_ms=expire_timestamp_ms,
+        topic_id=TopicId(tagged.get(TOPIC_ID_TAG, NO_TOPIC_ID)),
+        known_partitions=max(0, known_partitions),
+        is_start=is_start,
+    )
 
 
 def _encode_group(value: StoredGroup) -> bytes:

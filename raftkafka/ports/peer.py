@@ -18,9 +18,12 @@ CUTS: Final = "cuts"
 SAVES: Final = "saves"
 MERGES: Final = "merges"
 FILLS: Final = "fills"
+STARTS: Final = "starts"
 FETCH: Final = "fetch"
 """The purposes of replication begin with this word."""
-LISTS_PARTITIONS: Final = frozenset({SIZES, PLANS, MIRRORS, LINK_STATES, LINK_CHANGES, CUTS, SAVES, MERGES, FILLS})
+LISTS_PARTITIONS: Final = frozenset(
+    {SIZES, PLANS, MIRRORS, LINK_STATES, LINK_CHANGES, CUTS, SAVES, MERGES, FILLS, STARTS}
+)
 """The purposes whose responses may list every partition. They are decoded in slices (docs/design/event-loop.md)."""
 
 

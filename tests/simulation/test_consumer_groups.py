@@ -68,6 +68,14 @@ WRONG: dict[str, tuple[str, dict[str, Any]]] = {
     "a needless revocation": ("G6", {"targets": TARGETS[:1]}),
     "two members of one instance": ("G7", {"stints": [ANN, replace(BOB, instance_id="one")]}),
     "a lost offset": ("G8", {"reads": [OffsetRead(3.0, 3.1, PLACE, -1)]}),
+    "a start in an old partition": ("G8", {"reads": [OffsetRead(0.1, 9.0, PLACE, 0)]}),
+    "an added partition without a start": (
+        "G8",
+        {
+            "grown_at": {PLACE._replace(partition=7): 3.0},
+            "reads": [OffsetRead(4.0, 4.1, PLACE._replace(partition=7), -1)],
+        },
+    ),
     "an older offset": ("G8", {"reads": [OffsetRead(6.0, 6.1, PLACE, 1)]}),
     "a refused offset": ("G8", {"reads": [OffsetRead(8.0, 8.1, PLACE, 3)]}),
     "another group in the log": ("G9", {"loaded": ["epoch 3 and 4"]}),

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from raftkafka.broker.groups.regexes import TopicRegex, compile_regex
+from raftkafka.group.added_partitions import Growth
 from raftkafka.group.consumer.partitions import TopicShape
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
@@ -88,6 +89,14 @@ class TopicCatalog:
     def shape(self, name: str) -> TopicShape | None:
         topic = self.image.topic_by_name(name)
         return None if topic is None else TopicShape(topic.topic_id, len(topic.partitions))
+
+    def growth_of(self, name: str) -> Growth | None:
+        """None unless the topic has gained partitions."""
+        topic = self.image.topic_by_name(name)
+        if topic is None or len(topic.growth) < 2:
+            return None
+        steps = [(each.stamp.time_ms, each.first) for each in topic.growth[1:]]
+        return Growth(topic.topic_id, len(topic.partitions), steps)
 
     def name_of(self, topic_id: TopicId) -> str | None:
         topic = self.image.topics.get(topic_id)

@@ -47,7 +47,7 @@ from raftkafka.ports.clock import Clock
 from raftkafka.ports.probe import GROUP_ID_MAX_CHARS, GROUP_OFFSETS_MAX, GroupOffsetStatistics, GroupStatistics
 from raftkafka.settings.values import GroupSettings
 
-LagOf = Callable[[str, PartitionIndex, Offset], int | None]
+LagOf = Callable[[str, PartitionIndex, Offset | None], int | None]
 
 
 class GroupCoordinator(Shards[GroupShard]):
@@ -80,10 +80,17 @@ class GroupCoordinator(Shards[GroupShard]):
 
     def plan_commit(self, request: OffsetCommit, why_not: WhyNot) -> CommitPlan:
         """For the topics of the current image. May pause."""
+        image, shard = self._store.image, self.serving(request.group_id)
+
+        def known_partitions(name: str) -> int:
+            topic = image.topic_by_name(name)
+            return 0 if topic is None or shard is None else shard.known_partitions(request.group_id, topic)
+
         return plan_commit(
             request,
             why_not,
-            topic_ids=self._store.image.topic_ids,
+            topic_ids=image.topic_ids,
+            known_partitions=known_partitions,
             metadata_max_bytes=self._settings.offset_metadata_max_bytes,
             now_ms=self._clock.now_ms(),
         )
@@ -147,7 +154,9 @@ class GroupCoordinator(Shards[GroupShard]):
                 runner.progressed()
 
     def statistics(self, lag_of: LagOf) -> GroupStatistics:
-        """`lag_of` returns the number of records from an offset onwards, if this broker knows it. May pause."""
+        """`lag_of` returns the number of records from an offset onwards (None: from the earliest one), if this broker
+        knows it. May pause.
+        """
         states: Counter[str] = Counter()
         members = offsets = 0
         for shard in self:
@@ -180,7 +189,7 @@ class GroupCoordinator(Shards[GroupShard]):
                             topic=topic,
                             partition=partition,
                             committed_offset=committed.offset,
-                            lag=lag_of(topic, partition, committed.offset),
+                            lag=lag_of(topic, partition, None if committed.is_start else committed.offset),
                         )
                     if not left:
                         return
@@ -194,11 +203,12 @@ class GroupCoordinator(Shards[GroupShard]):
         before = self.parts.catalog.image
         self.parts.catalog.follow(image, changes)
         gone = {before.topics[topic_id].name for topic_id in changes.topics_deleted if topic_id in before.topics}
+        grown = _grown(before, image, changes)
         for key, shard in list(self._shards.items()):
             if key in changes.partitions and self._is_deposed(shard, before.partition(key), image.partition(key)):
                 self._drop(key, shard)
-            elif gone:
-                shard.topics_deleted(gone)
+            elif gone or grown:
+                shard.topics_changed(deleted=gone, grown=grown)
 
     def _is_deposed(self, shard: GroupShard, before: PartitionState | None, now: PartitionState | None) -> bool:
         """A shard that has the new epoch already has got it from the reconciler."""
@@ -206,3 +216,11 @@ class GroupCoordinator(Shards[GroupShard]):
             return now is None
         epochs = now.leader_epoch - shard.log.epoch
         return epochs != 0 and (now.leader != before.leader or epochs not in self._epochs_ahead)
+
+
+def _grown(before: Image, after: Image, changes: Changes) -> set[str]:
+    """The names of the topics that have gained partitions."""
+    if before.topic_index().partition_count == after.topic_index().partition_count and not changes.topics_deleted:
+        return set()
+    pairs = [(before.topics.get(each), after.topics.get(each)) for each in {key.topic_id for key in changes.partitions}]
+    return {new.name for old, new in pairs if old and new and len(new.partitions) > len(old.partitions)}

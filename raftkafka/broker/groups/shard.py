@@ -29,12 +29,13 @@ from raftkafka.group.consumer import classic_members, descriptions
 from raftkafka.group.consumer.commits import IsOutdated, outdated_commits, why_not_commit, why_not_fetch
 from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.effects import Client
-from raftkafka.group.group import Group
+from raftkafka.group.group import Group, StartOf, from_zero
 from raftkafka.group.live_topics import LiveTopics
 from raftkafka.group.loading import LoadedGroups
 from raftkafka.group.records import GroupLogRecord, OffsetRecord
 from raftkafka.group.share.membership import ShareMembership
 from raftkafka.group.table import GroupTable
+from raftkafka.metadata.image import Topic
 from raftkafka.model.api import group_members
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
@@ -76,7 +77,7 @@ class GroupShard:
         self.shares = ShareGroups(self.parts)
         self.share_states = ShareStateKeeper(self.parts, self.shares)
         self._topics = node.catalog
-        self._live = LiveTopics(lambda: node.catalog.image.topic_ids, topic_ids)
+        self._live = LiveTopics(lambda: node.catalog.image.topic_ids, topic_ids, node.catalog.growth_of)
         self._ended_meanwhile: list[tuple[int, bool]] = []
         """Transactions whose markers were committed during loading. The load may have stopped before those markers."""
         self._loading: asyncio.Task[None] | None = None
@@ -165,11 +166,11 @@ class GroupShard:
             with background.contained(TaskKind.GROUP_TIMER, of=group.group_id):
                 parts.changed(group)
 
-    def topics_deleted(self, names: set[str]) -> None:
+    def topics_changed(self, *, deleted: set[str], grown: set[str]) -> None:
         """A shard that is still loading finds their offsets afterwards."""
-        self._live.forget(names)
+        self._live.forget(deleted)
         if self.is_loaded:
-            self.offsets.topics_deleted(names)
+            self.offsets.topics_changed(deleted | grown)
 
     def transaction_ended(self, producer_id: int, *, commits: bool) -> None:
         """Called when a transaction's marker is committed in the log."""
@@ -319,6 +320,14 @@ class GroupShard:
             error = ErrorCode.GROUP_ID_NOT_FOUND
         return group if error is _NONE else error
 
+    def known_partitions(self, group_id: GroupId, topic: Topic) -> int:
+        """The number of partitions that a commit of this group stores with its offsets (`added_partitions`)."""
+        if len(topic.growth) > 1:
+            group, growth = self.parts.groups.get(group_id), self._topics.growth_of(topic.name)
+            if group is not None and growth is not None:
+                return group.offsets.known_partitions(topic.name, growth)
+        return len(topic.partitions)
+
     def outdated_commits(self, request: OffsetCommit) -> IsOutdated | None:
         """Only a consumer group knows the ids of the topics that a member reads."""
         group = self.parts.groups.get(request.group_id)
@@ -326,11 +335,13 @@ class GroupShard:
             return None
         return outdated_commits(group.membership, request.member_id, self._topics)
 
-    def fetch(self, wanted: OffsetFetchGroup, *, require_stable: bool = False) -> OffsetFetchGroupResponse:
+    def fetch(
+        self, wanted: OffsetFetchGroup, *, require_stable: bool = False, start_of: StartOf = from_zero
+    ) -> OffsetFetchGroupResponse:
         group = self.parts.groups.get(wanted.group_id) or Group(wanted.group_id, self.parts.limits)
         if isinstance(group.membership, ConsumerMembership) and (code := why_not_fetch(group.membership, wanted)):
             return OffsetFetchGroupResponse(group_id=wanted.group_id, error_code=code)
-        return group.fetch(wanted, require_stable=require_stable)
+        return group.fetch(wanted, require_stable=require_stable, start_of=start_of)
 
     # Descriptions
 

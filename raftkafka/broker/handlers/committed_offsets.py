@@ -7,7 +7,7 @@ offset with large metadata, so responses are limited to ANSWER_MAX_CHARS.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -15,6 +15,7 @@ from typing import Final
 from raftkafka.broker.coordinators.log import Encoded
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.handlers.group_members import check_group_id
+from raftkafka.broker.handlers.log_starts import LogStarts
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.responses.pending import Outcome, Pending, mapped
@@ -43,7 +44,7 @@ from raftkafka.model.api.transactions import TxnOffsetCommit, TxnOffsetCommitRes
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
-from raftkafka.model.ids import NO_OFFSET, NO_TOPIC_ID, PartitionIndex, TopicId
+from raftkafka.model.ids import NO_OFFSET, NO_TOPIC_ID, Offset, PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 
 ANSWER_MAX_CHARS: Final = 8 << 20
@@ -53,6 +54,7 @@ COMMIT_KNOWS_EPOCHS_FROM: Final = 9
 """The first version of Kafka's OffsetCommit for members with the consumer protocol (KIP-848)."""
 
 _Prepared = tuple[CommitPlan, Encoded, Image]
+_Starts = Mapping[TopicIdPartition, Offset]
 _Committed = OffsetCommitResponse | Pending[OffsetCommitResponse]
 
 _NONE = ErrorCode.NONE
@@ -63,8 +65,29 @@ _FOR_GROUP_CLIENTS: Final = {
 """The retriable errors of Produce, and those that make a group's client do the same."""
 
 
+class _KnownStarts:
+    """The earliest offsets of added partitions that one response uses. `missing` collects those that it lacks."""
+
+    def __init__(self, found: _Starts) -> None:
+        self.missing: list[TopicIdPartition] = []
+        self._found = found
+
+    def of(self, key: TopicIdPartition) -> Offset:
+        if key not in self._found:
+            self.missing.append(key)
+        return self._found.get(key, Offset(0))
+
+
 class CommittedOffsetsHandler:
-    def __init__(self, *, coordinator: GroupCoordinator, store: MetadataStore, verifier: Verifier) -> None:
+    def __init__(
+        self,
+        *,
+        coordinator: GroupCoordinator,
+        store: MetadataStore,
+        verifier: Verifier,
+        find_starts: Callable[[Collection[TopicIdPartition]], Awaitable[_Starts]],
+    ) -> None:
+        self._find_starts = find_starts
         self._coordinator = coordinator
         self._store = store
         self._verifier = verifier
@@ -167,17 +190,29 @@ class CommittedOffsetsHandler:
     ) -> OffsetFetchResponse:
         """A coordinator that has missed the recreation of a topic would hand out the offsets of the old one."""
         is_current = await in_slices(self._serves_any, request) and await confirm_metadata()
-        return await in_slices(partial(self.fetch, context, request, is_current=is_current))
+        fetch, starts = partial(self.fetch, context, request, is_current=is_current), _KnownStarts({})
+        response = await in_slices(partial(fetch, starts=starts))
+        if not starts.missing:
+            return response
+        return await in_slices(partial(fetch, starts=_KnownStarts(await self._find_starts(set(starts.missing)))))
 
     def _serves_any(self, request: OffsetFetch) -> bool:
         return any(self._coordinator.serving(each.group_id) is not None for each in sliced(request.groups))
 
-    def fetch(self, context: RequestContext, request: OffsetFetch, *, is_current: bool = True) -> OffsetFetchResponse:
+    def fetch(
+        self,
+        context: RequestContext,
+        request: OffsetFetch,
+        *,
+        is_current: bool = True,
+        starts: _KnownStarts | None = None,
+    ) -> OffsetFetchResponse:
+        starts = starts or _KnownStarts({})
         groups: list[OffsetFetchGroupResponse] = []
         left_chars = ANSWER_MAX_CHARS
         for wanted in sliced(request.groups):
             if left_chars > 0:
-                fetched = self._fetch(wanted, require_stable=request.require_stable, is_current=is_current)
+                fetched = self._fetch(wanted, starts, require_stable=request.require_stable, is_current=is_current)
                 left_chars -= _size_of(fetched)
             if left_chars <= 0:
                 # A group that does not fit is not sent, and later groups are not looked up.
@@ -185,7 +220,9 @@ class CommittedOffsetsHandler:
             groups.append(fetched)
         return OffsetFetchResponse(groups=tuple(groups))
 
-    def _fetch(self, wanted: OffsetFetchGroup, *, require_stable: bool, is_current: bool) -> OffsetFetchGroupResponse:
+    def _fetch(
+        self, wanted: OffsetFetchGroup, starts: _KnownStarts, *, require_stable: bool, is_current: bool
+    ) -> OffsetFetchGroupResponse:
         try:
             check_group_id(wanted.group_id, may_be_empty=True)
             if self._store.image.backup.running and _awaits_offsets(self._store.image, wanted):
@@ -193,7 +230,12 @@ class CommittedOffsetsHandler:
             shard = self._coordinator.shard_of(wanted.group_id)
             if not is_current:
                 raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
-            return shard.fetch(wanted, require_stable=require_stable)
+            missed_before = len(starts.missing)
+            fetched = shard.fetch(wanted, require_stable=require_stable, start_of=starts.of)
+            # Consumers name their partitions, and must not start out of range. Tools get 0, and so work in an outage.
+            if wanted.topics is not None and len(starts.missing) > missed_before:
+                raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+            return fetched
         except ApiError as error:
             return OffsetFetchGroupResponse(group_id=wanted.group_id, error_code=error.code)
 
@@ -275,7 +317,12 @@ def why_not_offset(
 
 
 def routes(services: Services) -> Routes:
-    handler = CommittedOffsetsHandler(coordinator=services.groups, store=services.store, verifier=services.verifier)
+    starts = LogStarts(
+        node_id=services.settings.node_id, store=services.store, replicas=services.replicas, peers=services.peers
+    )
+    handler = CommittedOffsetsHandler(
+        coordinator=services.groups, store=services.store, verifier=services.verifier, find_starts=starts.find
+    )
     return {
         OffsetCommit: handler.commit,
         TxnOffsetCommit: handler.commit_in_transaction,

@@ -59,6 +59,7 @@ def admit(
             return None
         if not broker.may(context, _READ, _TOPIC, topic.name):
             return None
+        known = shard.known_partitions(group_id, topic)
         for partition, offset, epoch, metadata in offsets:
             if why_not_offset(topic, asked_id, is_outdated, partition, offset) is not _NONE:
                 return None
@@ -70,6 +71,7 @@ def admit(
                 metadata=metadata,
                 commit_timestamp_ms=TimestampMs(now_ms),
                 topic_id=topic.topic_id,
+                known_partitions=known,
             )
             records.append(OffsetRecord(group_id=group_id, topic=topic.name, partition=partition, value=value))
     if not (rows := shard.log.encoded(records)):

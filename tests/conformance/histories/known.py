@@ -11,7 +11,16 @@ from dataclasses import dataclass
 from typing import Final
 
 from tests.conformance.histories.difference import Difference
-from tests.conformance.histories.expected import consumers, coordinators, deliveries, migrations, reads, shares, writes
+from tests.conformance.histories.expected import (
+    consumers,
+    coordinators,
+    deliveries,
+    migrations,
+    reads,
+    shares,
+    starts,
+    writes,
+)
 
 
 @dataclass(frozen=True)
@@ -524,6 +533,13 @@ KNOWN: Final = (
         "leaves the partition out.",
         "A consumer that finds no offset starts from its reset position, and may process records twice.",
         coordinators.first_offset_is_unstable,
+    ),
+    Known(
+        "OffsetFetch of an added partition",
+        "A group that had offsets in the topic before gets the partition's earliest offset, until it commits there. Kafka "
+        "answers -1.",
+        "With `auto.offset.reset=latest`, the group would skip what was written before its consumers noticed the partition.",
+        starts.added_partition_has_a_start,
     ),
     Known(
         "InitProducerId with a stale epoch",

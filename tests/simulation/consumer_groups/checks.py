@@ -103,13 +103,21 @@ def one_per_instance(history: GroupHistory) -> Iterator[str]:
 
 
 def offsets_stay(history: GroupHistory) -> Iterator[str]:
-    """G8 and I11. A read returns a commit that may have been stored, and that no acknowledged commit has replaced."""
+    """G8 and I11. A read returns a commit that may have been stored, and that no acknowledged commit has replaced.
+
+    In a partition that was added after a commit to its topic, it returns the start instead of no offset. No commit is 0.
+    """
     commits: dict[Place, dict[int, Commit]] = defaultdict(dict)
     for commit in history.commits:
         commits[commit.holding.place][commit.offset] = commit
     for asked_at, at, place, offset in history.reads:
         found = commits[place].get(offset)
-        if offset >= 0 and (found is None or found.code in REFUSALS or found.is_aborted):
+        in_topic = [each for each in history.commits if each.holding.place.topic_id == place.topic_id]
+        if offset < 0 and any(each.visible_at < history.grown_at.get(place, -inf) for each in in_topic):
+            yield f"{_name(place)} was added after a commit, and has no offset at {_time(at)}"
+            continue
+        is_start = offset == 0 and place in history.grown_at and any(each.sent_at < at for each in in_topic)
+        if offset >= 0 and not is_start and (found is None or found.code in REFUSALS or found.is_aborted):
             yield f"{_name(place)} has offset {offset} at {_time(at)}, which was not committed"
             continue
         stored_by = -inf if found is None else found.answered_at if found.code is E.NONE else inf

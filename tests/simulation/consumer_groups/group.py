@@ -40,7 +40,7 @@ class Group:
     has_transactions: bool
     is_calm: bool = False
     """The faults have ended: no response is lost, and no application begins to misbehave."""
-    offsets: count[int] = field(default_factory=count)
+    offsets: count[int] = field(default_factory=lambda: count(1))
 
     @property
     def now(self) -> float:

@@ -124,6 +124,8 @@ class GroupHistory:
 
     deleted_at: dict[TopicId, float] = field(default_factory=dict)
     """When the operator first asked to delete a topic."""
+    grown_at: dict[Place, float] = field(default_factory=dict)
+    """When the operator first asked to add a partition."""
     classic_since: float = inf
     """When the first process with the classic protocol started."""
     added_at: dict[str, float] = field(default_factory=dict)

@@ -69,7 +69,7 @@ class ConsumerGroup(Feature):
             group_id=GroupId("app"),
             world=world,
             topics=self.topics,
-            history=GroupHistory(deleted_at=self.topics.deleted_at),
+            history=GroupHistory(deleted_at=self.topics.deleted_at, grown_at=self.topics.grown_at),
             actions=self.actions,
             session_s=consumer.session_timeout_ms / 1000,
             rebalance_s=random.choice([1.5, 2.0, 3.0]),

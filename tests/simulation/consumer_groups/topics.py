@@ -52,6 +52,7 @@ class Topics:
         self.random = random
         self.actions = actions
         self.deleted_at: dict[TopicId, float] = {}
+        self.grown_at: dict[Place, float] = {}
         self.is_changing = True
         self._names: dict[TopicId, str] = {}
         self._has_created_passing = False
@@ -106,6 +107,7 @@ class Topics:
             self.actions["topics deleted"] += 1
         elif len(topic.partitions) < PARTITIONS_MAX:
             self.world.tell(f"the operator adds a partition to {name}")
+            self.grown_at.setdefault(Place(topic.topic_id, len(topic.partitions)), self.world.loop.now)
             await admin.create_partitions([NewPartitions(name=name, count=len(topic.partitions) + 1)])
             self.actions["topics grown"] += 1
 

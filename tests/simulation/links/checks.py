@@ -97,16 +97,21 @@ def nothing_missing(history: LinkHistory) -> Iterator[str]:
 def groups_continue(history: LinkHistory) -> Iterator[str]:
     """A request that lost its response may change the source's offset again during the promotion."""
     commits = [each for line in history.source.get((OFFSETS_TOPIC, 0), ()) for each in commits_of(line)]
+    copies = [each for line in history.target.get((OFFSETS_TOPIC, 0), ()) for each in commits_of(line)]
+    has_start = {(each.group, each.place): each.is_start for each in copies}
     for promotion, place, line in _cleanly_promoted(history):
         if history.group_offsets is None or place[0] in history.rewritten:
             continue
         end = max([each.next_offset for each in copied(line)], default=0)
+        starts = set(range(history.deleted_below.get(place, 0) + 1))
         allowed: dict[str, set[int | None]] = defaultdict(lambda: {None})
         for each in commits:
             if each.place == place:
                 later = allowed[each.group] if each.at > promotion.asked_at else set()
-                allowed[each.group] = later | {min(each.offset, end)}
+                allowed[each.group] = later | (starts if each.is_start else {min(each.offset, end)})
         for group in sorted({*allowed, *(group for group, where in history.group_offsets if where == place)}):
+            if has_start.get((group, place)) and allowed[group] & {None, 0}:
+                allowed[group] |= starts  # the target has added the partition too
             if (found := history.group_offsets.get((group, place))) not in allowed[group]:
                 yield f"L4: {group} continues {place} at {found}, not at {allowed[group]}"
 

@@ -9,7 +9,7 @@ from raftkafka.metadata.image import Image
 from raftkafka.model.api.links import DescribedLink, MirrorState
 from raftkafka.model.topics import OFFSETS_TOPIC
 from tests.simulation.links.history import Line, Place
-from tests.simulation.links.lines import commits_of, decided, has_diverged
+from tests.simulation.links.lines import Commit, commits_of, decided, has_diverged
 from tests.simulation.links.sites import EVENTS, LEDGER, Sites, places_of
 from tests.simulation.links.source_operator import CONFIG
 from tests.simulation.world import World
@@ -59,9 +59,10 @@ def lacking(sites: Sites, link: DescribedLink) -> Iterator[str]:
         elif (start := _log_start(sites.target, place)) < (wanted := _log_start(sites.source, place)):
             yield f"{place} starts at {start}, and at the source at {wanted}"
         elif place[0] not in history.rewritten:
-            for key, offset in offsets[0].items():
-                if key[1] == place and offsets[1].get(key) != min(offset, end):
-                    yield f"{key} is at {offsets[1].get(key)}, and at the source at {offset}"
+            for key, there in offsets[0].items():
+                offset, here = wanted if there.is_start else there.offset, offsets[1].get(key)
+                if key[1] == place and (here is None or here.offset != min(offset, end)):
+                    yield f"{key} is at {here and here.offset}, and at the source at {offset}"
 
 
 def has_open_transaction(sites: Sites) -> bool:
@@ -70,8 +71,8 @@ def has_open_transaction(sites: Sites) -> bool:
     return any(decided(each.batches)[1] for each in lines)
 
 
-def _latest_offsets(lines: list[Line]) -> dict[tuple[str, Place], int]:
-    return {(each.group, each.place): each.offset for line in lines for each in commits_of(line)}
+def _latest_offsets(lines: list[Line]) -> dict[tuple[str, Place], Commit]:
+    return {(each.group, each.place): each for line in lines for each in commits_of(line)}
 
 
 def _log_start(world: World, place: Place) -> int:

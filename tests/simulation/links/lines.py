@@ -19,6 +19,8 @@ class Commit(NamedTuple):
     group: str
     place: Place
     offset: int
+    is_start: bool = False
+    """The coordinator has written it for an added partition. Clients get the earliest offset instead."""
 
 
 def records_of(batches: Iterable[Batch]) -> dict[int, bytes | None]:
@@ -65,7 +67,8 @@ def commits_of(line: Line) -> Iterator[Commit]:
                 group, at = _string(key, 2)
                 topic, at = _string(key, at)
                 place = topic, unpack_from(">i", key, at)[0]
-                yield Commit(batch.at, times[batch.base_offset], group, place, unpack_from(">q", value, 2)[0])
+                offset, is_start = unpack_from(">q", value, 2)[0], (value[-13:-11], value[-7]) == (b"\x7e\x05", 1)
+                yield Commit(batch.at, times[batch.base_offset], group, place, offset, is_start)
 
 
 def _string(raw: bytes, at: int) -> tuple[str, int]:

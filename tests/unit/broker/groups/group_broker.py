@@ -7,6 +7,7 @@ import asyncio
 from raftkafka.broker.handlers.committed_offsets import CommittedOffsetsHandler
 from raftkafka.broker.handlers.group_members import MembershipHandler
 from raftkafka.broker.handlers.groups import GroupsHandler
+from raftkafka.broker.handlers.log_starts import LogStarts
 from raftkafka.group.records import GroupRecord, OffsetRecord, decode
 from raftkafka.metadata.commands import DeleteTopic
 from raftkafka.model.api.committed_offsets import (
@@ -36,7 +37,12 @@ class Broker:
 
     def __init__(self, world) -> None:
         self.world = world
-        self.offsets = CommittedOffsetsHandler(coordinator=world.groups, store=world.store, verifier=world.verifier)
+        starts = LogStarts(
+            node_id=world.settings.node_id, store=world.store, replicas=world.replicas, peers=world.peers
+        )
+        self.offsets = CommittedOffsetsHandler(
+            coordinator=world.groups, store=world.store, verifier=world.verifier, find_starts=starts.find
+        )
         self.members = MembershipHandler(coordinator=world.groups)
         self.groups = GroupsHandler(
             node_id=world.settings.node_id,

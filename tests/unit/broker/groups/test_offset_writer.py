@@ -77,7 +77,7 @@ class Offsets(ScriptedPartition):
 
     def recreate(self, *topics):
         self.topic_ids |= {name: b"new" + self.topic_ids[name][:-3] for name in topics}
-        self.writer.topics_deleted(set(topics))
+        self.writer.topics_changed(set(topics))
 
     def restore(self, *members):
         stored = StoredGroup(protocol_type="consumer", generation=1, protocol="range", leader="m", members=members)
