@@ -17,6 +17,7 @@ from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.admin.admin import Admin
+from raftkafka.client.admin.every_broker import OnOffline
 from raftkafka.client.admin.group_descriptions import GroupDescription
 from raftkafka.client.admin.group_lag import GroupReport, report
 from raftkafka.client.types import TopicPartition
@@ -98,9 +99,9 @@ class LagSamples:
         self._told(time_ms, totals)
 
 
-async def group_names(broker: OwnBroker, admin: Admin) -> list[str]:
+async def group_names(broker: OwnBroker, admin: Admin, on_offline: OnOffline | None = None) -> list[str]:
     """The groups that the caller may describe. A user who may describe the cluster gets a longer list from the brokers."""
-    listed = [each.group_id for each in await admin.list_groups(allow_offline=True)]
+    listed = [each.group_id for each in await admin.list_groups(allow_offline=True, on_offline=on_offline)]
     offers = partial(broker.view.offers, AclOperation.DESCRIBE, AclResourceType.GROUP)
     return await in_slices(lambda: [each for each in sliced(listed) if offers(each)])
 

@@ -20,7 +20,6 @@ from raftkafka.group.partition_of import partition_of
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, PartitionState
 from raftkafka.model.api.topics import CreateTopics, NewTopic
-from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, TopicId, TopicIdPartition
 
@@ -68,10 +67,9 @@ class InternalTopic:
         topic = self._store.image.topic_by_name(self.name)
         return 0 if topic is None else sum(each.leader == node_id for each in topic.partitions)
 
-    def listing_code(self, context: RequestContext) -> ErrorCode:
-        """Tells native clients that no broker can list the keys of some partition. Kafka's clients expect no error."""
-        is_short = context.kafka_version < 0 and self.count_led_by(NO_NODE)
-        return ErrorCode.COORDINATOR_NOT_AVAILABLE if is_short else ErrorCode.NONE
+    def listing_code(self) -> ErrorCode:
+        """Tells clients that no broker can list the keys of some partition."""
+        return ErrorCode.COORDINATOR_NOT_AVAILABLE if self.count_led_by(NO_NODE) else ErrorCode.NONE
 
     async def create(self) -> None:
         """Try to create the topic with its own settings. A failure enters the table of problems, and the topic stays missing."""

@@ -84,9 +84,9 @@ class GroupsHandler:
         types = {each.lower() for each in request.types_filter}
         shards = list(self._coordinator)
         was_complete = len(shards) >= self._coordinator.topic.count_led_by(self._node_id) and all(
-            shard.is_loaded for shard in shards
+            shard.is_loaded and shard.log.is_led for shard in shards
         )
-        code = self._coordinator.topic.listing_code(context)
+        code = self._coordinator.topic.listing_code()
         groups = [group for shard in shards if shard.log.is_led for group in shard]
         listed = {
             each.group_id: each

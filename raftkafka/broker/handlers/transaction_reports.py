@@ -47,7 +47,7 @@ class TransactionReports:
 
         known = [each for shard in shards for each in shard]
         return api.ListTransactionsResponse(
-            error_code=self._transactions.topic.listing_code(context),
+            error_code=self._transactions.topic.listing_code(),
             unknown_state_filters=unknown,
             transactions=tuple(
                 [

@@ -1,6 +1,6 @@
 """Asks every broker for its part of a list. Layer 3.
 
-Invariant: a list is whole, or the call fails. A broker that leaves hands its part to others, which may have answered
+Invariant: a list is whole, or the caller is told. A broker that leaves hands its part to others, which may have answered
 already. So the answers count only if all brokers that any of them knows have answered in the same round.
 """
 
@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from asyncio.tasks import sleep
+from collections.abc import Awaitable, Callable
 from random import Random
 from typing import Final, TypeVar
 
@@ -25,6 +26,10 @@ _BACKOFF: Final = Backoff(first_s=0.05, max_s=1.0)
 
 
 _Response = TypeVar("_Response", ListGroupsResponse, ListTransactionsResponse)
+_T = TypeVar("_T")
+
+OnOffline = Callable[[ApiError], object]
+"""Is told that a list lacks the entries of a coordinator's partition without a leader."""
 
 
 async def ask_every_broker(
@@ -34,14 +39,14 @@ async def ask_every_broker(
     what: str,
     random: Random,
     timeout_s: float,
-    allow_offline: bool = False,
+    on_offline: OnOffline | None = None,
 ) -> dict[NodeId, _Response]:
-    """The answers by broker. With `allow_offline`, they may lack the `what` whose coordinator's partition has no leader.
+    """The answers by broker. With `on_offline`, they may lack the `what` whose coordinator's partition has no leader.
 
     Raises:
         ApiError: refused, BROKER_NOT_AVAILABLE, COORDINATOR_NOT_AVAILABLE, or REQUEST_TIMED_OUT.
     """
-    accepted = (ErrorCode.NONE, ErrorCode.COORDINATOR_NOT_AVAILABLE) if allow_offline else (ErrorCode.NONE,)
+    accepted = (ErrorCode.NONE, ErrorCode.COORDINATOR_NOT_AVAILABLE) if on_offline else (ErrorCode.NONE,)
     awaited: dict[NodeId, RaftKafkaError | None] = {}
     named: set[NodeId] = set()
 
@@ -77,6 +82,8 @@ async def ask_every_broker(
                 found = zip(nodes, await asyncio.gather(*map(ask, nodes)), strict=True)
                 answers = {node: answer for node, answer in found if answer is not None}
                 if answers and answers.keys() >= {*nodes, *named}:
+                    if on_offline and any(each.error_code for each in answers.values()):
+                        on_offline(_offline(what))
                     return answers
                 await router.updated()  # includes the backoff
     except TimeoutError:
@@ -91,6 +98,21 @@ def _incomplete(what: str, awaited: dict[NodeId, RaftKafkaError | None]) -> ApiE
             text = f"broker {node} did not list its {what}" + (f": {reason}" if reason else "")
             return ApiError(ErrorCode.REQUEST_TIMED_OUT, text)
     if awaited:
-        text = f"some {what} cannot be listed: their coordinator's partition has no leader; see `rk cluster status`"
-        return ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, text)
+        return _offline(what)
     return ApiError(ErrorCode.REQUEST_TIMED_OUT, f"the {what} cannot be listed while brokers join or leave")
+
+
+def _offline(what: str) -> ApiError:
+    text = f"some {what} cannot be listed: their coordinator's partition has no leader; see `rk cluster status`"
+    return ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, text)
+
+
+async def whole_or_known(listing: Callable[[OnOffline | None], Awaitable[_T]]) -> tuple[_T, ApiError | None]:
+    """Wait for a whole list. If a partition stays without a leader, return the rest with the error that says so."""
+    try:
+        return await listing(None), None
+    except ApiError as error:
+        if error.code is not ErrorCode.COORDINATOR_NOT_AVAILABLE:
+            raise
+    gaps: list[ApiError] = []
+    return await listing(gaps.append), next(iter(gaps), None)

@@ -5,7 +5,7 @@ The implementation is imported on first use: most `rk` commands need only topics
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from random import Random
 from typing import TYPE_CHECKING
 
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from raftkafka.client.admin.groups import Groups
     from raftkafka.client.admin.offset_resets import OffsetReset
     from raftkafka.model.api.groups import ListedGroup
+    from raftkafka.model.errors import ApiError
 
 
 class GroupAdministration:
@@ -33,15 +34,22 @@ class GroupAdministration:
         return Groups(router=self._router, random=self._random, timeout_s=self._timeout_s)
 
     async def list_groups(
-        self, *, states: Iterable[str] = (), types: Iterable[str] = (), allow_offline: bool = False
+        self,
+        *,
+        states: Iterable[str] = (),
+        types: Iterable[str] = (),
+        allow_offline: bool = False,
+        on_offline: Callable[[ApiError], object] | None = None,
     ) -> list[ListedGroup]:
         """Collect the groups from all brokers, sorted by name and optionally filtered by state and by type
         (`classic`, `consumer`, `share`). `allow_offline` omits the groups whose partition of `__consumer_offsets` has no leader.
+        So does `on_offline`, which is then called with the error.
 
         Raises:
             ApiError: a broker did not respond or such a partition has no leader, so the list would be incomplete.
         """
-        return await self._groups.list_groups(states=states, types=types, allow_offline=allow_offline)
+        on_offline = on_offline or ((lambda _: None) if allow_offline else None)
+        return await self._groups.list_groups(states=states, types=types, on_offline=on_offline)
 
     async def list_consumer_groups(self, *, states: Iterable[str] = (), types: Iterable[str] = ()) -> list[ListedGroup]:
         """As `list_groups`, without share groups."""

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from raftkafka.client.admin.admin import Admin
+from raftkafka.client.admin.every_broker import OnOffline
 from raftkafka.client.admin.group_descriptions import SHARE, GroupDescription, MemberDescription
 from raftkafka.client.admin.leaderless import check_deleted
 from raftkafka.client.admin.share_groups import ShareOffset
@@ -54,13 +55,15 @@ class GroupReport:
     partitions: tuple[PartitionReport, ...]
 
 
-async def groups_of(admin: Admin, names: Sequence[str], *, history: bool = False) -> list[GroupDescription]:
+async def groups_of(
+    admin: Admin, names: Sequence[str], *, history: bool = False, on_offline: OnOffline | None = None
+) -> list[GroupDescription]:
     """The groups named, or all that the user may describe.
 
     Raises:
         ApiError: GROUP_ID_NOT_FOUND for one that was named and does not exist.
     """
-    wanted = list(names) or [group.group_id for group in await admin.list_groups()]
+    wanted = list(names) or [group.group_id for group in await admin.list_groups(on_offline=on_offline)]
     groups = await admin.describe_groups(wanted, include_history=history, omit_forbidden=not names)
     for group in groups:
         if names and group.state == "Dead":

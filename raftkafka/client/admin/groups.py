@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from raftkafka.client.admin.coordinators import CoordinatorCalls, check_inactive, node_of
-from raftkafka.client.admin.every_broker import ask_every_broker
+from raftkafka.client.admin.every_broker import OnOffline, ask_every_broker
 from raftkafka.client.admin.group_descriptions import SHARE, GroupDescription, described, described_consumers
 from raftkafka.client.admin.offset_resets import OffsetReset
 from raftkafka.client.admin.refusals import check
@@ -42,7 +42,7 @@ class Groups(CoordinatorCalls):
     """See `Admin` for the documentation of each method."""
 
     async def list_groups(
-        self, *, states: Iterable[str], types: Iterable[str], allow_offline: bool = False
+        self, *, states: Iterable[str], types: Iterable[str], on_offline: OnOffline | None
     ) -> list[ListedGroup]:
         request = ListGroups(states_filter=tuple(states), types_filter=tuple(types))
         answers = await ask_every_broker(
@@ -51,7 +51,7 @@ class Groups(CoordinatorCalls):
             what="groups",
             random=self._random,
             timeout_s=self._timeout_s,
-            allow_offline=allow_offline,
+            on_offline=on_offline,
         )
         groups = {group.group_id: group for answer in answers.values() for group in answer.groups}
         return [groups[name] for name in sorted(groups)]

@@ -5,7 +5,7 @@ The implementation is imported on first use: most `rk` commands need only topics
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from random import Random
 from typing import TYPE_CHECKING
 
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     )
     from raftkafka.client.admin.transactions import Transactions
     from raftkafka.model.api.producers import ActiveProducer
+    from raftkafka.model.errors import ApiError
 
 
 class TransactionAdministration:
@@ -43,21 +44,23 @@ class TransactionAdministration:
         producer_ids: Iterable[int] = (),
         duration_ms: int = -1,
         transactional_id_pattern: str | None = None,
+        on_offline: Callable[[ApiError], object] | None = None,
     ) -> list[TransactionListing]:
         """Return the transactional ids of all coordinators, sorted. All filters are optional.
 
         See `TransactionListing` for `states`. `duration_ms` selects transactions that have been open for longer.
-        `transactional_id_pattern` is a regular expression that must match the whole id.
+        `transactional_id_pattern` is a regular expression that must match the whole id. `on_offline` is as in `list_groups`.
 
         Raises:
-            ApiError: INVALID_REQUEST for an unknown state; REQUEST_TIMED_OUT if a broker does not respond, since the
-                list would be incomplete.
+            ApiError: INVALID_REQUEST for an unknown state; REQUEST_TIMED_OUT if a broker does not respond, or
+                COORDINATOR_NOT_AVAILABLE if a coordinator's partition has no leader, since the list would be incomplete.
             ValueError: the pattern is not a valid regular expression.
         """
         return await self._transactions.list(
             states=tuple(states),
             producer_ids=tuple(producer_ids),
             duration_ms=duration_ms,
+            on_offline=on_offline,
             pattern=transactional_id_pattern,
         )
 

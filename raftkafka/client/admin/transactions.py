@@ -10,7 +10,7 @@ from operator import attrgetter
 from random import Random
 from typing import Final
 
-from raftkafka.client.admin.every_broker import ask_every_broker
+from raftkafka.client.admin.every_broker import OnOffline, ask_every_broker
 from raftkafka.client.admin.many import ask_each
 from raftkafka.client.admin.refusals import check
 from raftkafka.client.admin.transaction_types import (
@@ -48,7 +48,13 @@ class Transactions:
         self._timeout_s = timeout_s
 
     async def list(
-        self, *, states: Sequence[str], producer_ids: Sequence[int], duration_ms: int, pattern: str | None
+        self,
+        *,
+        states: Sequence[str],
+        producer_ids: Sequence[int],
+        duration_ms: int,
+        pattern: str | None,
+        on_offline: OnOffline | None,
     ) -> list[TransactionListing]:
         try:
             wanted = None if pattern is None else re.compile(pattern)
@@ -63,6 +69,7 @@ class Transactions:
             self._router,
             request,
             what="transactions",
+            on_offline=on_offline,
             random=self._random,
             timeout_s=self._timeout_s,
         )

@@ -102,7 +102,10 @@ class Groups(Brokers):
         if not responses:
             assert failure is not None
             raise ApiError(failure.code, failure.message)
-        response = checked(responses[0], f"broker {node_id} cannot list groups")
+        response = responses[0]
+        # With this code, raftkafka still lists its own groups. The caller finds the partition without a leader itself.
+        if response["error_code"] != ErrorCode.COORDINATOR_NOT_AVAILABLE or not response["groups"]:
+            checked(response, f"broker {node_id} cannot list groups")
         return await self._options.run(
             lambda: {
                 each["group_id"]: SourceGroup(

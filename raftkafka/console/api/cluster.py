@@ -52,7 +52,7 @@ class Counts:
     under_replicated: int
     under_min_isr: int
     offline: int
-    groups: Annotated[int | None, Says("null unless every broker responds")]
+    groups: Annotated[int | None, Says("null unless every coordinator responds")]
 
 
 @frozen
@@ -198,8 +198,9 @@ async def quorum_of(context: Context) -> DescribeQuorumResponse | None:
 
 async def _groups(context: Context) -> int | None:
     admin = await context.admin()
-    found = await or_none(asyncio.wait_for(admin.list_groups(allow_offline=True), GLANCE_S))
-    return None if found is None else len(found)
+    gaps: list[Exception] = []
+    found = await or_none(asyncio.wait_for(admin.list_groups(on_offline=gaps.append), GLANCE_S))
+    return None if found is None or gaps else len(found)
 
 
 def _risk(risk: Risk) -> ClusterRisk:

@@ -52,6 +52,7 @@ class GroupSummary:
 class Groups:
     total: int
     groups: tuple[GroupSummary, ...]
+    complete: Annotated[bool, Says("false while a partition of `__consumer_offsets` has no leader")]
 
 
 @frozen
@@ -168,12 +169,17 @@ async def list_groups(call: Call[GroupsQuery, None]) -> Groups:
     context, query = call.context, call.query
     admin = await context.admin()
     wanted = query.search.lower()
-    found = [each for each in await group_names(context.broker, admin) if wanted in each.lower()]
+    gaps: list[Exception] = []
+    found = [each for each in await group_names(context.broker, admin, gaps.append) if wanted in each.lower()]
     page = found[query.offset : query.offset + query.limit]
     described = await admin.describe_groups(page, omit_forbidden=True)
     reports = await or_none(asyncio.wait_for(reports_of(context.broker, admin, page[:WITH_LAG_MAX]), _LAG_S))
     lags = await in_slices(lambda: {each.group.group_id: total_lag(each) for each in reports or ()})
-    return Groups(total=len(found), groups=tuple([_summary(each, lags) for each in described if each.state != "Dead"]))
+    return Groups(
+        total=len(found),
+        groups=tuple([_summary(each, lags) for each in described if each.state != "Dead"]),
+        complete=not gaps,
+    )
 
 
 @ROUTES.add("GET", "/groups/{group}", "One group with its members, committed offsets and lag")

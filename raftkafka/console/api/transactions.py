@@ -60,6 +60,7 @@ class TransactionSummary:
 class Transactions:
     total: int
     transactions: tuple[TransactionSummary, ...]
+    complete: Annotated[bool, Says("false while a partition of `__transaction_state` has no leader")]
 
 
 @frozen
@@ -94,13 +95,16 @@ ROUTES: Final = Routes()
 async def list_transactions(call: Call[TransactionsQuery, None]) -> Transactions:
     query, admin = call.query, await call.context.admin()
     wanted = query.search.lower()
-    listed = await admin.list_transactions(states=sorted(OPEN_STATES) if query.open else ())
+    gaps: list[Exception] = []
+    listed = await admin.list_transactions(states=sorted(OPEN_STATES) if query.open else (), on_offline=gaps.append)
     found = [each for each in listed if wanted in each.transactional_id.lower()]
     page = found[query.offset : query.offset + query.limit]
     open_ids = [each.transactional_id for each in page if each.state in OPEN_STATES]
     described = await describe_known(admin, open_ids[:DESCRIBED_MAX])
     return Transactions(
-        total=len(found), transactions=tuple([_summary(each, described.get(each.transactional_id)) for each in page])
+        total=len(found),
+        transactions=tuple([_summary(each, described.get(each.transactional_id)) for each in page]),
+        complete=not gaps,
     )
 
 

@@ -535,6 +535,12 @@ KNOWN: Final = (
         coordinators.first_offset_is_unstable,
     ),
     Known(
+        "ListGroups and ListTransactions in an outage",
+        "While a partition of the coordinators' topic has no leader, every broker answers COORDINATOR_NOT_AVAILABLE. Kafka "
+        "answers without an error.",
+        "The list lacks the groups or transactions of that partition.",
+    ),
+    Known(
         "OffsetFetch of an added partition",
         "A group that had offsets in the topic before gets the partition's earliest offset, until it commits there. Kafka "
         "answers -1.",

@@ -5,6 +5,9 @@ from __future__ import annotations
 import asyncio
 import json
 import re
+import urllib.request
+
+from confluent_kafka.admin import AdminClient
 
 from raftkafka.client import Admin, Producer, TopicPartition
 from tests.support.command_lines.commands import RK, SCRIPTS, run
@@ -80,7 +83,19 @@ def test_a_result_is_whole_or_the_command_fails(new_cluster, tmp_path, monkeypat
         async with Admin(others) as admin:
             return {each.group_id for each in await admin.list_groups(allow_offline=True)}
 
-    assert {"billing"} <= asyncio.run(available()) < set(GROUPS)
+    known = asyncio.run(available())
+    assert {"billing"} <= known < set(GROUPS)
+    for line in ("rk group list", "rk transaction list", "rk group describe --state"):
+        done = run(line, others, 3_000)
+        shown = {each for each in GROUPS if each in done.out}
+        assert (done.code, "cannot be listed" in done.err) == (1, True), line
+        assert shown == known if "group" in line else set() < shown < set(GROUPS), line
+    kafkas = AdminClient({"bootstrap.servers": others})
+    assert kafkas.list_consumer_groups(request_timeout=PATIENT_MS / 1000).result().errors
+    for what in ("groups", "transactions"):
+        url = f"{cluster.http_url(min({1, 2, 3} - {lost}))}/api/v1/{what}"
+        with urllib.request.urlopen(url, timeout=PATIENT_MS / 1000) as response:
+            assert json.load(response)["complete"] is False
 
 
 def test_a_script_creates_and_describes_its_topic_and_nothing_is_audited_as_refused(new_cluster, tmp_path, monkeypatch):

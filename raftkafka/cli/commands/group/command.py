@@ -54,17 +54,20 @@ def list_(
     """List the groups with their states and their lag."""
     from raftkafka.cli.commands.group.report import list_table
     from raftkafka.cli.commands.group.totals import totals_of
+    from raftkafka.client.admin.every_broker import whole_or_known
     from raftkafka.terminal.session import run, told_when_slow
 
-    async def ask() -> tuple[Sequence[ListedGroup], Mapping[str, Mapping[str, int | None]]]:
+    async def ask() -> tuple[Sequence[ListedGroup], Mapping[str, Mapping[str, int | None]], Exception | None]:
         servers, admin = client_of(bootstrap_server, timeout_ms)
         async with admin:
             with told_when_slow(servers, timeout_ms):
-                groups = await admin.list_groups(states=state, types=types)
+                groups, gap = await whole_or_known(
+                    lambda told: admin.list_groups(states=state, types=types, on_offline=told)
+                )
             names = [each.group_id for each in groups if wide]
-            return groups, await totals_of(admin, names, timeout_ms / 1000)
+            return groups, await totals_of(admin, names, timeout_ms / 1000), gap
 
-    groups, totals = run(ask())
+    groups, totals, gap = run(ask())
     if json:
         as_json(
             {
@@ -82,6 +85,8 @@ def list_(
         )
     else:
         table(*list_table(groups, totals if wide else None))
+    if gap is not None:
+        raise gap
 
 
 @group.command()
@@ -104,6 +109,7 @@ def describe(
     import asyncio
 
     from raftkafka.client.admin import group_lag as group_reports
+    from raftkafka.client.admin.every_broker import whole_or_known
     from raftkafka.client.admin.group_descriptions import SHARE
     from raftkafka.client.admin.share_accounts import accounts_of
     from raftkafka.client.admin.unfinished import unfinished_of
@@ -111,7 +117,10 @@ def describe(
 
     async def show(admin: Admin) -> None:
         while True:
-            found = await group_reports.groups_of(admin, groups)
+            if groups or watch is not None:
+                found, gap = await group_reports.groups_of(admin, groups), None
+            else:
+                found, gap = await whole_or_known(lambda told: group_reports.groups_of(admin, (), on_offline=told))
             if what == "records":
                 if groups and (others := [each.group_id for each in found if each.group_type != SHARE]):
                     raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"group {others[0]!r} is not a share group")
@@ -131,6 +140,8 @@ def describe(
                 if what == "records"
             }
             _show(reports, unfinished, accounts, what, json=json, again=watch is not None)
+            if gap is not None:
+                raise gap
             if watch is None:
                 await group_reports.check_whole(admin, reports)
                 return

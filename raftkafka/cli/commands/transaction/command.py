@@ -13,7 +13,7 @@ from raftkafka.terminal.output import as_json, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
-    from raftkafka.client.admin.transaction_types import TransactionDescription
+    from raftkafka.client.admin.transaction_types import TransactionDescription, TransactionListing
 
 OPEN_STATES: Final = ("Ongoing", "PrepareCommit", "PrepareAbort")
 STATES: Final = ("Empty", *OPEN_STATES, "CompleteCommit", "CompleteAbort")
@@ -40,13 +40,17 @@ def transaction() -> None:
 @cluster_options
 def list_(states: Sequence[str], open_for: str | None, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """List transactional ids with the state of their transactions."""
+    from raftkafka.client.admin.every_broker import whole_or_known
     from raftkafka.text_formats.reset_scope import duration_ms
 
     longer_than_ms = -1 if open_for is None else duration_ms(open_for, "--open-for")
 
-    found = with_admin(
-        bootstrap_server, timeout_ms, lambda admin: admin.list_transactions(states=states, duration_ms=longer_than_ms)
-    )
+    async def ask(admin: Admin) -> tuple[list[TransactionListing], Exception | None]:
+        return await whole_or_known(
+            lambda told: admin.list_transactions(states=states, duration_ms=longer_than_ms, on_offline=told)
+        )
+
+    found, gap = with_admin(bootstrap_server, timeout_ms, ask)
     if json:
         as_json(
             {
@@ -66,6 +70,8 @@ def list_(states: Sequence[str], open_for: str | None, bootstrap_server: str, ti
             ("TRANSACTIONAL-ID", "STATE", "PRODUCER-ID", "COORDINATOR"),
             [(each.transactional_id, each.state, each.producer_id, each.coordinator_id) for each in found],
         )
+    if gap is not None:
+        raise gap
 
 
 @transaction.command()
@@ -77,16 +83,21 @@ def describe(ids: Sequence[str], bootstrap_server: str, timeout_ms: int, json: b
     Without an id, shows all open transactions.
     """
     from raftkafka.cli.commands.transaction import report
+    from raftkafka.client.admin.every_broker import whole_or_known
 
-    async def ask(admin: Admin) -> dict[str, TransactionDescription]:
-        names = ids or [each.transactional_id for each in await admin.list_transactions(states=OPEN_STATES)]
-        return await admin.describe_transactions(names)
+    async def ask(admin: Admin) -> tuple[dict[str, TransactionDescription], Exception | None]:
+        if ids:
+            return await admin.describe_transactions(ids), None
+        listed, gap = await whole_or_known(lambda told: admin.list_transactions(states=OPEN_STATES, on_offline=told))
+        return await admin.describe_transactions([each.transactional_id for each in listed]), gap
 
-    found = with_admin(bootstrap_server, timeout_ms, ask)
+    found, gap = with_admin(bootstrap_server, timeout_ms, ask)
     if json:
         as_json({"transactions": [report.document(*each) for each in found.items()]})
     else:
         table(report.HEAD, [report.row(*each) for each in found.items()])
+    if gap is not None:
+        raise gap
 
 
 @transaction.command()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 from crc32c import crc32c
@@ -335,6 +336,19 @@ async def test_leaving_and_deleting_a_group_leaves_tombstones(world, pair):
     ]
     await pair.reopen()
     assert pair.groups.list_groups(CONTEXT, ListGroups()).groups == ()
+
+
+async def test_a_listing_says_that_it_is_incomplete(world, broker):
+    def code():
+        return broker.groups.list_groups(replace(CONTEXT, kafka_version=4), ListGroups()).error_code
+
+    await broker.committed(5)
+    assert code() is E.NONE
+    world.lease = False
+    assert code() is E.COORDINATOR_LOAD_IN_PROGRESS
+    world.lease = True
+    world.fence(1)
+    assert code() is E.COORDINATOR_NOT_AVAILABLE
 
 
 async def test_a_group_that_is_being_deleted_takes_no_commit(world, broker):

@@ -43,6 +43,7 @@ export const rich = (text) => text.split(/(`[^`]+`|\[[a-z\d-]+\])/).map((part, a
 });
 
 export const pill = (text, kind = "") => h("span.pill", { class: kind }, text);
+export const incomplete = (isComplete) => (isComplete ? "" : h("span", {}, " ", pill(t("list.incomplete"), "warn")));
 
 const STATES = { online: "good", fenced: "warn", offline: "bad" };
 export const brokerState = (state) => pill(t(`broker.${state}`), STATES[state]);

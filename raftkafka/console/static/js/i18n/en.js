@@ -354,6 +354,7 @@ export default {
 
   "groups.search": "Search groups",
   "groups.none": "No consumer groups.",
+  "list.incomplete": "Incomplete: a coordinator's partition has no leader",
   "groups.count": { one: "{count} group", other: "{count} groups" },
   "group.lag": "Lag over time",
   "group.total": "total",

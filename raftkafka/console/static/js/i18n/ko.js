@@ -354,6 +354,7 @@ export default {
 
   "groups.search": "그룹 검색",
   "groups.none": "컨슈머 그룹이 없습니다.",
+  "list.incomplete": "불완전한 목록: 코디네이터의 파티션에 리더가 없습니다",
   "groups.count": "그룹 {count}개",
   "group.lag": "지연 추이",
   "group.total": "합계",

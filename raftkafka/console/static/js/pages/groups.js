@@ -1,6 +1,6 @@
 // All groups with their current lag and its history since the console was opened.
 
-import { card, groupPath, head, pill, searchField } from "../components/parts.js";
+import { card, groupPath, head, incomplete, pill, searchField } from "../components/parts.js";
 import { on, past } from "../events.js";
 import { h, put } from "../dom.js";
 import { Table } from "../components/table.js";
@@ -15,16 +15,17 @@ export const groupState = (state) => pill(state, { Stable: "good", Empty: "", De
 export async function open({ root, signal, title }) {
   title(t("nav.groups"));
   let all = [];
+  let complete = true;
   let wanted = "";
   const table = new Table({ label: t("nav.groups"), key: (row) => row.id, columns: columns(), sorted: { name: "lag", down: true }, empty: t("groups.none"), onOpen: (row) => go(`/groups/${segment(row.id)}`) });
   const note = h("span");
   const draw = () => {
     const now = past("lag").at(-1)?.groups ?? {};
     table.setRows(all.filter(({ id }) => id.toLowerCase().includes(wanted)).map((group) => ({ ...group, total_lag: now[group.id] ?? group.total_lag })));
-    put(note, t("groups.count", { count: all.length }));
+    put(note, t("groups.count", { count: all.length }), incomplete(complete));
   };
   const line = await keepFresh(signal, async () => {
-    all = (await get("/groups", {}, signal)).groups;
+    ({ groups: all, complete } = await get("/groups", {}, signal));
     draw();
   });
   on("lag", draw, signal);

@@ -1,6 +1,6 @@
 // Open transactions with their age, partitions and abort buttons. The search for hanging ones runs on request.
 
-import { button, card, check, head, pill, searchField, topicLink } from "../components/parts.js";
+import { button, card, check, head, incomplete, pill, searchField, topicLink } from "../components/parts.js";
 import { duration, number, time } from "../format.js";
 import { get, post, segment } from "../api.js";
 import { h, put } from "../dom.js";
@@ -21,7 +21,7 @@ export async function open({ root, signal, title }) {
   const line = await keepFresh(signal, async () => {
     const found = await get("/transactions", asked, signal);
     table.setRows(found.transactions);
-    put(note, t("transactions.count", { count: found.total }));
+    put(note, t("transactions.count", { count: found.total }), incomplete(found.complete));
   });
   put(root, head(t("nav.transactions")), line,
     card(t("nav.transactions"), table.element, { inside: false, note, actions: [
