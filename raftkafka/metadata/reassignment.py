@@ -36,11 +36,11 @@ def origin(partition: PartitionState) -> tuple[NodeId, ...]:
 
 
 def replication_factor(partition: PartitionState) -> int:
-    """The number of replicas without the temporary surplus of a move.
+    """The number of replicas without those that a move is adding.
 
-    It caps `min.insync.replicas` on the leader, so that a partition with one replica accepts writes while it moves.
+    It caps `min.insync.replicas` on the leader, so that a partition with one replica accepts writes while it is copied.
     """
-    return len(partition.replicas) - min(len(partition.adding), len(partition.removing))
+    return len(partition.replicas) - len(partition.adding)
 
 
 def begun(partition: PartitionState, wanted: tuple[NodeId, ...]) -> PartitionState:

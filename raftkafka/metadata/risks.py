@@ -34,7 +34,6 @@ class PartitionFacts(NamedTuple):
     replicas: tuple[NodeId, ...]
     isr: tuple[NodeId, ...]
     adding: tuple[NodeId, ...] = ()
-    removing: tuple[NodeId, ...] = ()
 
 
 class TopicFacts(NamedTuple):
@@ -161,9 +160,9 @@ def _of_nodes(facts: ClusterFacts, nodes: _Nodes) -> Iterator[_Finding]:
 
 
 def _of_partition(nodes: _Nodes, partition: PartitionFacts, min_insync_replicas: int) -> list[_Finding]:
-    replicas, isr, adding, removing = partition
+    replicas, isr, adding = partition
     # The leader applies the same cap (`reassignment.replication_factor`).
-    least = min(min_insync_replicas, len(replicas) - min(len(adding), len(removing)))
+    least = min(min_insync_replicas, len(replicas) - len(adding))
     readable = set(isr) - nodes.down
     writable = readable - nodes.full
     missing = set(replicas) - writable

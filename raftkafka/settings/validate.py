@@ -278,6 +278,8 @@ def advise(settings: Settings) -> Iterator[tuple[str, str]]:
             "default.replication.factor",
             f"default.replication.factor={replicas} exceeds the {voters} node(s): no topic is created automatically",
         )
+    if "default.replication.factor" not in dict(settings.given) and replicas == 1:
+        replicas = min(3, voters)
     if settings.log.min_insync_replicas > replicas:
         yield (
             "min.insync.replicas",

@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
+from dataclasses import replace
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.changes import Changes
+from raftkafka.metadata.decide.sized_defaults import follows_min_insync
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.settings.dynamic import overlaid
 from raftkafka.settings.values import LogSettings, NetworkSettings, ReplicaSettings, Settings, ShareGroupSettings
@@ -33,10 +35,13 @@ class LiveSettings:
         store.subscribe(self._on_change)
 
     def _on_change(self, image: Image, changes: Changes) -> None:
-        if not changes.broker_configs:
+        if not (changes.broker_configs or changes.cluster):
             return
         of_all, own = image.broker_configs.get(ALL_BROKERS, {}), image.broker_configs.get(self.file.node_id, {})
         settings = overlaid(self.file, {**of_all, **own})
+        if follows_min_insync(self.file):
+            log = replace(settings.log, min_insync_replicas=image.defaults.min_insync_replicas)
+            settings = replace(settings, log=log)
         sections = settings.log, settings.replica, settings.network, settings.groups.share
         if sections == (self.log, self.replica, self.network, self.share):
             return

@@ -12,6 +12,8 @@ from typing import Final
 
 from raftkafka.broker.configs.implied import implied_configs
 from raftkafka.metadata import ignored_configs
+from raftkafka.metadata.decide import sized_defaults
+from raftkafka.metadata.election import MIN_INSYNC_CONFIG
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, value_in_force
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.model.api.configs import ConfigSource, ConfigSynonym, ConfigType, DescribedConfig, ResourceType
@@ -63,7 +65,7 @@ class ConfigView:
         value = behind[0].value
         if own is None and config.broker_keys and behind[0].source >= ConfigSource.STATIC_BROKER_CONFIG:
             # Use the unit of the topic config, whichever broker key supplied the value.
-            value = _text(_field(self.settings, BY_NAME[config.broker_keys[0]]))
+            value = _text(self._value(BY_NAME[config.broker_keys[0]]))
         synonyms = behind[:-1] if name.startswith(_ONLY_OF_TOPICS) and not config.broker_keys else behind
         return DescribedConfig(
             name=name, value=value, source=behind[0].source, config_type=config.kind, synonyms=tuple(synonyms)
@@ -97,7 +99,7 @@ class ConfigView:
             behind = self._behind(tuple(same))
             value = behind[0].value
             if behind[0].source >= ConfigSource.STATIC_BROKER_CONFIG:
-                value = _text(_field(self.settings, first, self.voters))
+                value = _text(self._value(first))
             yield _broker_config(first.name, value, behind, _kind(first))
             for other in same[1:]:
                 if other in given:
@@ -122,6 +124,17 @@ class ConfigView:
             kind = ConfigType.LONG if name in _THROTTLES else _kind(BY_NAME[name])
             yield _alone(name, value, ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG, kind)
 
+    def _value(self, key: Key) -> object:
+        return self._sized(key) or _field(self.settings, key, self.voters)
+
+    def _sized(self, key: Key) -> int | None:
+        """The value of an unset key that follows the number of brokers."""
+        if key.name == sized_defaults.FACTOR_KEY and sized_defaults.follows_factor(self.settings):
+            return sized_defaults.default_factor(self.settings, self.image)
+        if key.name == MIN_INSYNC_CONFIG and sized_defaults.follows_min_insync(self.settings):
+            return self.image.configured_defaults.min_insync_replicas
+        return None
+
     def _throttles(self) -> Iterator[DescribedConfig]:
         for name in sorted(_THROTTLES):
             behind = self._behind((name,))[:-1] if name in BY_NAME else self._set((name,))
@@ -144,7 +157,7 @@ class ConfigView:
     def _behind(self, names: tuple[str, ...]) -> list[ConfigSynonym]:
         """The values of these broker keys in order of precedence, ending with the default."""
         found, key = self._set(names), BY_NAME[names[0]]
-        value, default = _field(self.settings, key, self.voters), _default_of(self.settings, key, self.voters)
+        value, default = self._value(key), self._sized(key) or _default_of(self.settings, key, self.voters)
         if value != default and all(each.source != ConfigSource.STATIC_BROKER_CONFIG for each in found):
             # Given to the node by other means than a file.
             found.append(ConfigSynonym(name=names[0], value=_text(value), source=ConfigSource.STATIC_BROKER_CONFIG))

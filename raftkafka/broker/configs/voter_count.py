@@ -17,9 +17,12 @@ def voter_count(settings: Settings, image: Image, consensus: Consensus) -> int:
     The settings lack the voters that were added since, and Raft lacks one whose vote is being replaced, so the larger
     number counts. Without the cap, an internal topic that is first needed after a drain or a removal could not be
     created. Dedicated controllers say nothing about the number of brokers, so Kafka's default applies with them.
+    Observers count once there are enough brokers for that default.
     """
     if image.controllers_only():
         return _KAFKAS_INTERNAL_REPLICAS
     voters = {each.node_id for each in consensus.voters()}
     staying = (image.members().keys() | voters) - image.upkeep.leaving
+    if len(staying) >= _KAFKAS_INTERNAL_REPLICAS:
+        return len(staying)
     return min(max(len(settings.voters), len(voters)), len(staying))

@@ -19,6 +19,7 @@ from raftkafka.metadata.decide import (
     new_partitions,
     partitions,
     reassignments,
+    sized_defaults,
     topics,
 )
 from raftkafka.metadata.decide.available_brokers import available_brokers
@@ -89,7 +90,7 @@ class TopicChanges(Service):
             image,
             request,
             default_partitions=self._settings.num_partitions,
-            default_replication_factor=self._settings.default_replication_factor,
+            default_replication_factor=sized_defaults.default_factor(self._settings, image),
             new_topic_id=self._new_topic_id,
             random=self._random,
             shares=self._disks.shares(),
@@ -105,7 +106,10 @@ class TopicChanges(Service):
         )
 
     async def _prepare_creation(self, request: CreateTopics) -> None:
-        default = self._settings.default_replication_factor
+        default = sized_defaults.default_factor(self._settings, self._store.image)
+        if sized_defaults.follows_factor(self._settings) and not self._store.image.controllers_only():
+            # In a new cluster, the voters count before they have registered.
+            default = max(default, min(sized_defaults.REPLICAS, len(self._consensus.voters())))
         factors = [default if each.replication_factor == -1 else each.replication_factor for each in request.topics]
         await self._prepare_placement(max(factors, default=1), timeout_ms=request.timeout_ms)
 

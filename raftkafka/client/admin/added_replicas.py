@@ -17,16 +17,14 @@ from raftkafka.model.api.cluster import PartitionMetadata, TopicMetadata
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.disk_room import size_text
 from raftkafka.model.ids import NO_NODE, NodeId
-from raftkafka.model.topics import TRANSACTIONS_TOPIC
+from raftkafka.model.topics import SCHEMAS_TOPIC, TRANSACTIONS_TOPIC
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
 
 REPLICAS: Final = 3
-PAUSING_BYTES_MAX: Final = 256 << 20
-"""`min.insync.replicas` is capped by the number of replicas, so more replicas can pause writes until they are in sync.
-Producers outlast a copy of this size with their retries.
-"""
+WITH_OWN_MIN_ISR: Final = (TRANSACTIONS_TOPIC, SCHEMAS_TOPIC)
+"""The nodes create these topics with a `min.insync.replicas` for the size of the cluster at that time."""
 _POLL_S: Final = 0.25
 _IN_SYNC_POLLS: Final = 20
 
@@ -97,14 +95,7 @@ class AddedReplicas:
             if len(each.replica_nodes) < needed
             and (key := TopicPartition(topic.name, each.partition)) not in self._moves
         }
-        targets = {key: self._extended(each, self._sizes[key], needed) for key, each in few.items()}
-        paused = {key: len(each.replica_nodes) for key, each in few.items() if len(each.replica_nodes) < least}
-        if (size := sum(self._sizes[key] for key in paused)) > PAUSING_BYTES_MAX:
-            raise _RefusedError(
-                f"writes with acks=all would pause while {size_text(size)} are copied. First run `rk config set "
-                f"{MIN_INSYNC}={min(paused.values())} --topic={topic.name}`, and set it to {least} after the copy"
-            )
-        return targets
+        return {key: self._extended(each, self._sizes[key], needed) for key, each in few.items()}
 
     def _extended(self, partition: PartitionMetadata, size: int, needed: int) -> list[NodeId]:
         if partition.leader_id == NO_NODE:
@@ -146,27 +137,28 @@ async def until_copied(admin: Admin, topics: Collection[str], on_obstacle: Calla
         await sleep(_POLL_S)
 
 
-async def raise_transaction_min_isr(admin: Admin) -> int | None:
-    """Give a grown transaction log the `min.insync.replicas` of a new one, if a node may still stop afterwards.
+async def raise_min_isr(admin: Admin, name: str) -> int | None:
+    """Give a grown topic of `WITH_OWN_MIN_ISR` the `min.insync.replicas` of a new one, if a node may still stop afterwards.
 
     Call this once its replicas are copied. Returns the new value, or None if nothing has changed. Raises ApiError.
     """
     # The node that answers may learn of the last copy a little later than the controller.
     for _ in range(_IN_SYNC_POLLS):
-        partitions = [each for topic in await admin.known_topics([TRANSACTIONS_TOPIC]) for each in topic.partitions]
+        partitions = [each for topic in await admin.known_topics([name]) for each in topic.partitions]
         if all(len(each.isr_nodes) == len(each.replica_nodes) for each in partitions):
             break
         await sleep(_POLL_S)
     in_sync = min((len(each.isr_nodes) for each in partitions), default=0)
     if in_sync < REPLICAS:
         return None
-    log = ConfigResource(ResourceType.TOPIC, TRANSACTIONS_TOPIC)
+    log = ConfigResource(ResourceType.TOPIC, name)
     broker = ConfigResource(ResourceType.BROKER, str(partitions[0].leader_id))
     configs = await admin.describe_configs([log, broker])
-    current, wanted = (
-        next(int(each.value or 1) for each in configs[resource] if each.name == name)
-        for resource, name in ((log, MIN_INSYNC), (broker, "transaction.state.log.min.isr"))
+    current, of_transactions = (
+        next(int(each.value or 1) for each in configs[resource] if each.name == key)
+        for resource, key in ((log, MIN_INSYNC), (broker, "transaction.state.log.min.isr"))
     )
+    wanted = of_transactions if name == TRANSACTIONS_TOPIC else REPLICAS - 1
     if not current < wanted < in_sync:
         return None
     await admin.alter_configs({log: [AlterableConfig(name=MIN_INSYNC, value=str(wanted))]})

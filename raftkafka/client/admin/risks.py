@@ -88,7 +88,7 @@ class Survey:
             facts = PartitionFacts(each.replica_nodes, tuple(working) if self.is_led(topic, each) else ())
             move = self.moves.get(TopicPartition(topic.name, each.partition)) if self.moves else None
             if move is not None and move.replicas == each.replica_nodes:
-                facts = facts._replace(adding=move.adding_replicas, removing=move.removing_replicas)
+                facts = facts._replace(adding=move.adding_replicas)
             partitions.append(facts)
         return TopicFacts(topic.name, self.min_insync_replicas.get(topic.name, 1), partitions)
 

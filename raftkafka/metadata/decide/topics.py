@@ -14,8 +14,10 @@ from typing import Final
 from raftkafka.metadata.commands import CreateTopic, DeleteTopic
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.decide.available_brokers import brokers_for
+from raftkafka.metadata.decide.mirror_replicas import with_all_brokers
 from raftkafka.metadata.decide.replica_lists import check_replicas
 from raftkafka.metadata.decide.schedules import why_not_schedule, with_defaults
+from raftkafka.metadata.decide.sized_defaults import follows_factor
 from raftkafka.metadata.decide.tiered_configs import why_not_tiered
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.placement import EQUAL_SHARES, RandomSource, Shares, place
@@ -194,7 +196,9 @@ class _Creation:
             raise ApiError(ErrorCode.INVALID_PARTITIONS, "Number of partitions must be larger than 0.")
         if factor <= 0:
             raise ApiError(ErrorCode.INVALID_REPLICATION_FACTOR, "Replication factor must be larger than 0.")
-        brokers = brokers_for(self.image, factor)
+        # A factor that no user has chosen must not make a restart refuse topics.
+        is_sized = topic.replication_factor == -1 and self.settings is not None and follows_factor(self.settings)
+        brokers = brokers_for(with_all_brokers(self.image) if is_sized else self.image, factor)
         self._check_room(partitions, factor)
         return place(brokers, partitions=partitions, replication_factor=factor, random=self.random, shares=self.shares)
 

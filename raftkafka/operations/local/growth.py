@@ -35,24 +35,24 @@ async def _grow(places: Sequence[NodePlace], options: Mapping[str, Any]) -> int:
             if place.node_id not in voters:
                 await admin.add_voter(place.node_id, HOST, place.ports.raft)
         copied = await _copy(admin, [place.node_id for place in places])
-        await _guard_transactions(admin)
+        await _guard_logs(admin)
         return copied
 
 
-async def _guard_transactions(admin: Admin) -> None:
-    """A transaction log that was created on one node accepts writes with one replica in sync."""
+async def _guard_logs(admin: Admin) -> None:
+    """A log of transactions or schemas that was created on one node accepts writes with one replica in sync."""
     import asyncio
 
-    from raftkafka.client.admin.added_replicas import raise_transaction_min_isr, until_copied
-    from raftkafka.model.topics import TRANSACTIONS_TOPIC
+    from raftkafka.client.admin.added_replicas import WITH_OWN_MIN_ISR, raise_min_isr, until_copied
     from raftkafka.terminal.output import say
 
-    try:
-        await asyncio.wait_for(until_copied(admin, [TRANSACTIONS_TOPIC]), _TIMEOUT_MS / 1000)
-    except TimeoutError:
-        say(f"{TRANSACTIONS_TOPIC} is still being copied; run `rk cluster replicate` to raise its min.insync.replicas")
-    else:
-        await raise_transaction_min_isr(admin)
+    for name in WITH_OWN_MIN_ISR:
+        try:
+            await asyncio.wait_for(until_copied(admin, [name]), _TIMEOUT_MS / 1000)
+        except TimeoutError:
+            say(f"{name} is still being copied; run `rk cluster replicate` to raise its min.insync.replicas")
+        else:
+            await raise_min_isr(admin, name)
 
 
 async def _copy(admin: Admin, nodes: Sequence[int]) -> int:

@@ -43,7 +43,7 @@ class TopicValues(LogValues):
         "min.insync.replicas",
         int32(1),
         default=1,
-        meaning="minimum number of in-sync replicas for a write with acks=all",
+        meaning="minimum number of in-sync replicas for a write with acks=all; if no broker sets it, 2 with three or more brokers",
         broker=BrokerKey(name="min.insync.replicas", is_cluster_wide=True),
         since_level=1,
         mirror_inherits=False,

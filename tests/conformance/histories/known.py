@@ -535,6 +535,12 @@ KNOWN: Final = (
         coordinators.first_offset_is_unstable,
     ),
     Known(
+        "unset replication settings",
+        "`default.replication.factor` and `min.insync.replicas` [follow the number of brokers](../operations/durability.md#defaults-that-follow-the-brokers). "
+        "In Kafka, both are 1.",
+        "A cluster of three brokers must not lose acknowledged records with one disk.",
+    ),
+    Known(
         "ListGroups and ListTransactions in an outage",
         "While a partition of the coordinators' topic has no leader, every broker answers COORDINATOR_NOT_AVAILABLE. Kafka "
         "answers without an error.",

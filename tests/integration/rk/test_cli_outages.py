@@ -92,6 +92,7 @@ def test_a_result_is_whole_or_the_command_fails(new_cluster, tmp_path, monkeypat
         assert shown == known if "group" in line else set() < shown < set(GROUPS), line
     kafkas = AdminClient({"bootstrap.servers": others})
     assert kafkas.list_consumer_groups(request_timeout=PATIENT_MS / 1000).result().errors
+    del kafkas
     for what in ("groups", "transactions"):
         url = f"{cluster.http_url(min({1, 2, 3} - {lost}))}/api/v1/{what}"
         with urllib.request.urlopen(url, timeout=PATIENT_MS / 1000) as response:

@@ -57,7 +57,7 @@ def assessed(
         (topic(isr=(0, 1), least=1, adding=(2,)), {}, "", "safe safe safe"),
         (topic(isr=(0, 1), least=3), {}, "below_min_isr:catch_up", "wait wait safe"),
         (topic(isr=(0,)), {}, "below_min_isr:catch_up last_in_sync:catch_up", "wait safe safe"),
-        (topic((1, 0), (0,), adding=(1,), removing=(0,)), {}, "last_in_sync:catch_up", "wait safe safe"),
+        (topic((1, 0), (0,), adding=(1,)), {}, "last_in_sync:catch_up", "wait safe safe"),
         (topic(isr=()), {}, "no_leader:elect", "safe safe safe"),
         (topic((2,), ()), {"fenced": {2}}, "no_leader:start_nodes node_down:start_nodes", "safe safe safe"),
         (

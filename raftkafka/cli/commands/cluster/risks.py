@@ -167,10 +167,9 @@ def replicate(
 
 
 async def _replicate(admin: Admin, names: Sequence[str], *, dry_run: bool) -> AddedReplicas:
-    from raftkafka.client.admin.added_replicas import AddedReplicas, raise_transaction_min_isr, until_copied
+    from raftkafka.client.admin.added_replicas import WITH_OWN_MIN_ISR, AddedReplicas, raise_min_isr, until_copied
     from raftkafka.model.disk_room import size_text
     from raftkafka.model.errors import ApiError, ErrorCode
-    from raftkafka.model.topics import TRANSACTIONS_TOPIC
 
     survey = await admin.survey()
     if survey.moves is None:
@@ -192,6 +191,7 @@ async def _replicate(admin: Admin, names: Sequence[str], *, dry_run: bool) -> Ad
         for topic in await admin.known_topics(moving):
             if min(len(each.replica_nodes) for each in topic.partitions) <= survey.min_insync_replicas[topic.name]:
                 plan.refused[topic.name] = "another move or a cancellation came between; run the command again"
-    if TRANSACTIONS_TOPIC in chosen and (least := await raise_transaction_min_isr(admin)):
-        say(f"{TRANSACTIONS_TOPIC} now has min.insync.replicas={least}, as transaction.state.log.min.isr asks")
+    for name in WITH_OWN_MIN_ISR:
+        if name in chosen and (least := await raise_min_isr(admin, name)):
+            say(f"{name} now has min.insync.replicas={least}")
     return plan

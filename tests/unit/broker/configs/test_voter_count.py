@@ -9,7 +9,7 @@ import pytest
 
 from raftkafka.broker.configs.view import ConfigView
 from raftkafka.broker.configs.voter_count import voter_count
-from raftkafka.metadata.image import Image
+from raftkafka.metadata.image import Broker, Image
 from raftkafka.metadata.upkeep import Upkeep
 from raftkafka.model.api.configs import ConfigSource
 from raftkafka.settings.values import Settings, Voter
@@ -20,6 +20,13 @@ def test_added_voters_count_and_leaving_nodes_do_not(listed, voting, draining, c
     settings = Settings(voters=tuple(Voter(node_id=each, host="h", port=1) for each in range(listed)))
     consensus = SimpleNamespace(voters=lambda: [SimpleNamespace(node_id=each) for each in range(voting)])
     assert voter_count(settings, replace(Image.empty(), upkeep=Upkeep(draining=draining)), consensus) == count
+
+
+@pytest.mark.parametrize(("brokers", "count"), [(2, 1), (3, 3)])
+def test_observers_count_once_there_are_three_brokers(brokers, count):
+    members = {each: Broker(node_id=each, epoch=1, incarnation_id=b"", listeners=()) for each in range(brokers)}
+    consensus = SimpleNamespace(voters=lambda: [SimpleNamespace(node_id=0)])
+    assert voter_count(Settings(), replace(Image.empty(), brokers=members), consensus) == count
 
 
 def test_a_broker_describes_the_defaults_that_it_would_use():

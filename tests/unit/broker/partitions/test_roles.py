@@ -98,6 +98,15 @@ async def test_the_surplus_replica_of_a_move_does_not_raise_the_minimum():
     assert one.partition.high_watermark == 2
 
 
+async def test_a_partition_that_gains_replicas_takes_writes_during_the_copy():
+    one = await replica()
+    one.lead((1, 2, 3), isr=(1,), adding=(2, 3), least=2)
+    one.append(needs_isr=True)
+    assert one.partition.high_watermark == 1
+    one.lead((1, 2, 3), isr=(1,), least=2, partition_epoch=1)
+    assert refusal(one.append, needs_isr=True) is ErrorCode.NOT_ENOUGH_REPLICAS
+
+
 async def test_every_end_of_a_leadership_answers_the_waiters_and_empties_the_backlog():
     deleted = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     for end, code in (

@@ -23,6 +23,7 @@ def planned(**given):
     [
         ({}, [[0, 1, 2]]),
         ({"replicas": (0, 1)}, []),
+        ({"least": 2, "size": GIB}, [[0, 1, 2]]),
         ({"racks": "aabbc"}, [[0, 2, 4]]),
         ({"racks": "aaaaa", "partitions": 2}, [[0, 1, 2], [0, 3, 4]]),
         ({"racks": "aaaa", "least": 3}, [[0, 1, 2, 3]]),
@@ -45,7 +46,6 @@ def test_replicas_are_only_added(given, targets):
         ({"size": 50 * GIB, "partitions": 2}, "have room for 50.0 GiB"),
         ({"size": 50 * GIB, "least": 2, "hosts": "hhh"}, "have room for 50.0 GiB"),
         ({"leader": -1}, "no leader"),
-        ({"least": 2, "size": GIB}, "rk config set min.insync.replicas=1 --topic=t"),
     ],
 )
 def test_a_topic_that_would_be_no_better_off_is_left_alone(given, reason):

@@ -49,7 +49,6 @@ def test_the_dropped_replicas_are_spread():
         (4, {}, "the cluster has 3"),
         (3, {"draining": (2,)}, "too few brokers run"),
         (3, {"full": (2,), "size": GIB}, "too few brokers have room"),
-        (3, {"least": 2, "size": GIB}, "writes with acks=all would pause"),
         (1, {"replicas": (0, 1, 2), "least": 2}, "below its min.insync.replicas=2"),
         (2, {"replicas": (0, 1, 2), "leader": -1}, "has no leader"),
         (2, {"leader": -1}, "has no leader"),

@@ -20,6 +20,7 @@ from raftkafka.broker.links.source_cluster import Remote
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.commands import Command
 from raftkafka.metadata.decide import links as decide
+from raftkafka.metadata.decide.sized_defaults import default_factor
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.links import NOTHING_COPIED
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -196,7 +197,7 @@ class Topics:
                         theirs.name,
                         source_topic_id=theirs.topic_id,
                         partitions=len(theirs.leaders),
-                        replication_factors=(theirs.replication_factor, context.live.file.default_replication_factor),
+                        replication_factors=(theirs.replication_factor, default_factor(context.live.file, image)),
                         configs=self.configs.for_new(theirs.name, told[theirs.name], {}),
                         new_topic_id=context.new_topic_id,
                         random=context.random,

@@ -13,6 +13,7 @@ from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.metadata.decide.available_brokers import available_brokers
+from raftkafka.metadata.decide.sized_defaults import default_factor
 from raftkafka.metadata.disks.readings import Reading
 from raftkafka.model.disk_room import size_text
 from raftkafka.model.ids import TopicIdPartition
@@ -44,7 +45,9 @@ def examine(
     most = max(free)
     for topic in sliced(topics):
         here = ours.image.topic_by_name(topic.name)
-        factor = max(context.live.file.default_replication_factor, min(topic.replication_factor, len(brokers)))
+        factor = max(
+            default_factor(context.live.file, context.store.image), min(topic.replication_factor, len(brokers))
+        )
         for index in sliced_rows(range(len(topic.leaders))):
             size = theirs.get(topic.leaders[index].node_id, {}).get((topic.name, index), 0)
             replicas = factor

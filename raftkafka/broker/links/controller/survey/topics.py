@@ -9,6 +9,7 @@ from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.survey.findings import Findings
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.decide import links as decide
+from raftkafka.metadata.decide.sized_defaults import default_factor
 from raftkafka.model.api.links import MirrorState
 from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -37,7 +38,7 @@ async def examine(
 
     def compare() -> None:
         for theirs in sliced(new):
-            why = decide.why_not_created(image, theirs.name, context.live.file.default_replication_factor)
+            why = decide.why_not_created(image, theirs.name, default_factor(context.live.file, image))
             if why:
                 found.note("topic", why.message, why.code, topic=theirs.name)
         for theirs in sliced(topics):
