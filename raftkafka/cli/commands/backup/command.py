@@ -302,14 +302,22 @@ def _show_outcome(outcome: _Outcome, plan: RestoreReport, topic: str, new_name: 
 @cluster_options
 def cancel(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """End the running restore, and delete the topics that it was filling."""
+    asked: list[str | None] = []
+
+    async def look(admin: Admin) -> list[str]:
+        found = (await admin.describe_backup()).restore
+        asked.append(None if found is None else found.restore_id)
+        return ["the running restore, with the topics that it is filling"]
 
     async def end(admin: Admin) -> str:
         found = (await admin.describe_backup()).restore
         if found is None or found.state is not RestoreState.RUNNING:
             raise ApiError(ErrorCode.RESOURCE_NOT_FOUND, "no restore is running")
+        if asked not in ([], [found.restore_id]):
+            raise ApiError(ErrorCode.INVALID_REQUEST, "another restore began after the question, and goes on")
         await admin.cancel_restore(found.restore_id)
         return found.restore_id
 
-    confirm_deletion(["the running restore, with the topics that it is filling"], bootstrap_server, timeout_ms)
+    confirm_deletion(look, bootstrap_server, timeout_ms)
     restore_id = ask(bootstrap_server, timeout_ms, end)
     show({"restore_id": restore_id, "state": "cancelled"} if json else ["the restore is cancelled"])
