@@ -40,7 +40,7 @@ ACL_STEPS: Final = (Step.ADD_ACLS, Step.REMOVE_RIGHTS, Step.REMOVE_DENIALS)
 
 
 class Delay(IntEnum):
-    """What a change takes from the operator. An open connection outlasts its password, but not its rights."""
+    """What a change takes from the operator. Its connection outlasts a password that it removes, but not its rights."""
 
     NONE = auto()
     OWN_LOGIN = auto()

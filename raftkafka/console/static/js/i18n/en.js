@@ -733,7 +733,7 @@ export default {
   "rights.user.set": "Set a password",
   "rights.user.done": "{name} can log in.",
   "rights.user.delete": "Delete a user",
-  "rights.user.delete.text": "The user cannot log in any more. Existing connections stay open.",
+  "rights.user.delete.text": "The user cannot log in any more, and its connections are closed.",
   "rights.user.delete.type": "To delete, type",
   "rights.mechanisms": "Mechanisms",
   "rights.rights": "ACLs",

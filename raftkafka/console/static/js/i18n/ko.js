@@ -733,7 +733,7 @@ export default {
   "rights.user.set": "비밀번호 설정",
   "rights.user.done": "{name} 사용자가 로그인할 수 있습니다.",
   "rights.user.delete": "사용자 삭제",
-  "rights.user.delete.text": "더 이상 로그인할 수 없습니다. 이미 열린 연결은 유지됩니다.",
+  "rights.user.delete.text": "더 이상 로그인할 수 없으며, 열려 있는 연결도 닫힙니다.",
   "rights.user.delete.type": "삭제하려면 입력하세요:",
   "rights.mechanisms": "인증 방식",
   "rights.rights": "ACL",
