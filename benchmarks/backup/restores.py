@@ -22,6 +22,7 @@ from benchmarks.tiers.scene import GIB, MIB, Plan, Row, own_process
 from benchmarks.tiers.store import LIMITED, UNLIMITED, Store, download, store_in
 from raftkafka.client import Admin
 from raftkafka.model.api.backup import BackupSource
+from raftkafka.model.backup import UNUSED_OFFSETS_MIN
 from raftkafka.storage.backup.names import DATA
 from tests.support.stores.object_stores import SeaweedFS
 
@@ -61,7 +62,8 @@ def _rows(plan: Plan, name: str, store: Store, ends: Mapping[int, int], objects:
             with site_of(count, plan, store.settings()) as site:
                 os.sync()
                 found.append(_measure(site, lambda: cpu_s(store.pid)))
-                if site.ends(_TOPIC) != ends:
+                skipped = {end - ends[index] for index, end in site.ends(_TOPIC).items()}
+                if len(skipped) != 1 or min(skipped) < UNUSED_OFFSETS_MIN:
                     raise RuntimeError("the restored partitions end at other offsets")
     plain_rate, plain_s = map(median, zip(*downloads[0], strict=True))
     for count, found in restores.items():

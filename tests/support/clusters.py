@@ -299,7 +299,7 @@ class Cluster:
             ends = await consumer.end_offsets(wanted)
             consumer.assign(wanted)
             consumer.seek_to_beginning()
-            while any(len(found[each.partition]) < end for each, end in ends.items()):
+            while any([await consumer.position(each) < end for each, end in ends.items()]):
                 for values in await consumer.poll_values(1_000):
                     found[values.topic_partition.partition] += enumerate(values.values, values.first_offset)
         return found

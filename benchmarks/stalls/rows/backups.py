@@ -38,7 +38,7 @@ from raftkafka.model.api.backup import (
 )
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.offsets import LATEST
-from raftkafka.model.backup import RestoreState
+from raftkafka.model.backup import UNUSED_OFFSETS_MIN, RestoreState
 from raftkafka.storage.backup.names import DATA
 
 _GENERATION: Final = 10**9
@@ -163,10 +163,12 @@ async def _restore(scene: Scene, protocol: str) -> None:
 
     ends, request = await offsets_at(scene, LATEST), await _lose_topics(scene)
     await scene.operator.ask_all([delete_acls(scene), delete_users(scene)])
+    request = replace(request, includes_revoked=True)
     [link] = await scene.links(protocol, 1)
     await scene.measure([(link, [replace(request, is_plan=True), request])], done=is_done)
     await adopt_topics(scene, scene.topics)
-    demand(await offsets_at(scene, LATEST) == ends, "the logs have other ends")
+    skipped = [new - old for new, old in zip(await offsets_at(scene, LATEST), ends, strict=True)]
+    demand(min(skipped) >= UNUSED_OFFSETS_MIN, "the logs have other ends")
     report = (await scene.operator.ask(DescribeBackup()))["restore"]["report"]
     demand(min(report["groups"], report["acls"], report["users"]) >= scene.size, f"the restore reports {report}")
 

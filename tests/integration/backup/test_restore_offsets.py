@@ -10,6 +10,7 @@ from raftkafka.client import Admin, Consumer, ShareConsumer, TopicPartition
 from raftkafka.model.backup import UNUSED_OFFSETS_MIN
 from raftkafka.testing import Cluster
 from tests.support.backups import contents, end_of, numbered, restore, source_in, with_backup, write
+from tests.support.console.http_client import Browser
 from tests.support.rk import rk_output
 from tests.support.stores.tiers import TIERED, until_remote
 from tests.support.waiting import eventually
@@ -129,3 +130,29 @@ async def test_a_queue_that_was_behind_gets_its_old_and_its_new_jobs(tmp_path):
 
             await eventually(has_new_job, "the worker gets the new job")
         assert jobs == [3, 4, 5]
+
+
+async def test_the_console_pages_across_the_unused_offsets(tmp_path, new_cluster):
+    cluster = new_cluster(1, with_backup(tmp_path / "store"))
+    cluster.start()
+    await cluster.ready()
+    await cluster.create_topic("t")
+    async with Admin(cluster.bootstrap) as admin:
+        await write(cluster, "t", range(3))
+        await admin.save_backup()
+        await admin.delete_topics(["t"])
+        await restore(admin, topic="t")
+    await write(cluster, "t", [3])
+
+    async def offsets(start, options=""):
+        found = []
+        while True:
+            page = await Browser(cluster, 1).get(f"/topics/t/messages?from={start}{options}")
+            found += [each["offset"] for each in page["messages"]]
+            if page["end_reached"]:
+                return found
+            start = f"next:0:{page['next']['0']}"
+
+    *restored, new = await offsets("earliest")
+    assert (restored, new > UNUSED_OFFSETS_MIN) == ([0, 1, 2], True)
+    assert await offsets("latest", "&backward=true") == [new, 2, 1, 0]

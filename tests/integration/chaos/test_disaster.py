@@ -33,7 +33,7 @@ from raftkafka.client import (
 from raftkafka.model.backup import RestoreState
 from tests.integration.chaos.applications import KEYS, PARTITIONS, STUBBORN, Applications, entry_of
 from tests.integration.chaos.tiered import FEW_INTERNAL, MIB, PATIENCE_S, Writer, on_disks
-from tests.support.backups import until_saved
+from tests.support.backups import end_of, until_saved
 from tests.support.clusters import HOST, Cluster
 from tests.support.nodes.fixtures import assert_no_traceback, new_cluster  # noqa: F401
 from tests.support.nodes.security import PASSWORD, SECURE, everything
@@ -178,7 +178,7 @@ async def assert_restored(site, admin, before, lost_at):
     assert jobs == list(range(len(jobs)))
     queue = (await admin.describe_share_partitions("app-workers"))[JOBS]
     unfinished = {it for each in queue.unfinished for it in range(each.first_offset, each.last_offset + 1)}
-    finished = set(range(queue.next_offset)) - unfinished
+    finished = set(range(min(queue.next_offset, len(jobs)))) - unfinished
     assert unfinished >= STUBBORN
 
     copied = {int(it.value()) * PARTITIONS + it.partition() for it in await read("output", PARTITIONS)}
@@ -305,7 +305,7 @@ async def test_a_deleted_and_a_spoiled_topic_come_back_as_they_were_a_minute_bef
             return {key.topic: it.offset for key, it in (await admin.list_consumer_group_offsets("readers")).items()}
 
     async def delete(name):
-        """A consumer that does not notice the deletion keeps its position, which lies beyond the restored records."""
+        """The consumer then fetches the restored offsets of its group."""
 
         async def has_noticed():
             return name not in [each.topic for each in consumer.assignment()]
@@ -328,7 +328,7 @@ async def test_a_deleted_and_a_spoiled_topic_come_back_as_they_were_a_minute_bef
             await backup_report(cluster, "restore", "--topic", "deleted", "--at", "1m")
             await backup_report(cluster, "restore", "--topic", "spoiled", "--as", "earlier", "--at", "1m")
             assert await cluster.read_all("earlier") == {0: list(enumerate(right))}
-            assert await offsets() == {"deleted": 100, "earlier": 100, "spoiled": 110}
+            assert await offsets() == {"deleted": await end_of(admin, "deleted"), "earlier": 100, "spoiled": 110}
             await admin.delete_topics(["earlier"])
             await delete("spoiled")
             await backup_report(cluster, "restore", "--topic", "spoiled", "--at", "1m")
@@ -337,7 +337,8 @@ async def test_a_deleted_and_a_spoiled_topic_come_back_as_they_were_a_minute_bef
             await until_seen([*right, b"later"])
             polling.cancel()
     for name in names:
-        assert await cluster.read_all(name) == {0: list(enumerate([*right, b"later"]))}
+        *restored, (offset, value) = (await cluster.read_all(name))[0]
+        assert (restored, offset >= 110, value) == (list(enumerate(right)), True, b"later")
         assert seen[name] == [*right, *[b"wrong"] * 10, b"later"], name
 
 

@@ -23,7 +23,8 @@ async def test_a_restore_keeps_waiting_records_and_repeats_no_earlier_delivery(t
         report = await restore(admin, source_in(tmp_path))
         assert any("schedules that deliver again" in each for each in report.notes)
         assert len((await admin.describe_topics([SCHEDULE]))[0].partitions) == 1
-        await until_waiting(cluster, 1)
+        await schedule(cluster, (b"new", 2 * HOUR_S))
+        await until_waiting(cluster, 2)
 
         report = await restore(admin, source_in(tmp_path), topic=SCHEDULE, new_name="copy")
         assert any("is an ordinary topic" in each for each in report.notes)
@@ -36,7 +37,7 @@ async def test_a_restore_keeps_waiting_records_and_repeats_no_earlier_delivery(t
 
         await cluster.advance(DAY_S)
         await until_waiting(cluster, 0)
-        assert await delivered(cluster) == [b"now", b"later"]
+        assert await delivered(cluster) == [b"now", b"new", b"later"]
 
 
 @pytest.mark.parametrize("force", [False, True])
