@@ -202,7 +202,7 @@ async def test_a_deleted_queue_comes_back_under_its_running_worker_and_producer(
         assert await work(4, lambda record: record.offset not in (1, 4)) == [0, 2, 3, 5]
         before = await until_saved(admin)
         await producer.send("t", value_of(666))
-        assert await work(3) == [1, 4, offset]
+        assert await work(3) == [1, 4, 6]
         await admin.delete_topics(["t"])
 
         with missing(*holding(tmp_path, value_of(5))):
@@ -213,7 +213,7 @@ async def test_a_deleted_queue_comes_back_under_its_running_worker_and_producer(
             assert not sent.done()
         await until_restored(admin)
         offset = (await sent).offset
-        assert await work(3) == [1, 4, 6]
+        assert await work(3) == [1, 4, offset]
         assert await contents(cluster, "t") == [*numbered(0, 6), (offset, 6)]
 
 
