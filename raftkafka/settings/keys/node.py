@@ -188,7 +188,7 @@ KEYS: Final = (
         "default.replication.factor",
         "default_replication_factor",
         integer(1, 32_767),
-        "default replication factor for a new topic",
+        "default replication factor for a new topic; if it is not set, the number of brokers, up to 3",
     ),
     row("auto.create.topics.enable", "auto_create_topics_enable", parsers.boolean, "create a topic on first use"),
     row("delete.topic.enable", "delete_topic_enable", parsers.boolean, "allow topics to be deleted"),

@@ -152,7 +152,7 @@ def _committed_offsets(
         trail = point.trails.get(TopicIdPartition(saved_id, index))
         if saved_id not in new_ids or trail is None:
             continue
-        offset = committed.offset
+        offset = trail.start if committed.is_start else committed.offset
         if offset >= trail.saved_end:  # The group may even have read records that the backup lacks.
             offset = ends[new_ids[saved_id]][index]
         yield Position(topic_id=new_ids[saved_id], partition=index, offset=offset, metadata=committed.metadata)

@@ -28,6 +28,7 @@ from raftkafka.metadata.apply import apply_all
 from raftkafka.metadata.commands import Command, SetRestore
 from raftkafka.metadata.decide import replaced_topics, restored_configs, restores, restoring_topics
 from raftkafka.metadata.decide.mirror_replicas import broker_count, fewest_replicas
+from raftkafka.metadata.decide.sized_defaults import default_factor
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.backup import RestoreBackup, RestoreBackupResponse
 from raftkafka.model.backup import Restore
@@ -178,7 +179,7 @@ def targets_of(context: ControllerContext, saved: Image, restore: Restore) -> li
 def _replicas_min(context: ControllerContext, image: Image, *, is_whole_cluster: bool) -> int:
     """A single topic keeps its replication factor. In a whole cluster, each gets at least this cluster's default."""
     if is_whole_cluster:
-        return min(context.live.file.default_replication_factor, broker_count(image))
+        return min(default_factor(context.live.file, image), broker_count(image))
     return 1
 
 

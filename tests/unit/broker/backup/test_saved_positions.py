@@ -110,6 +110,16 @@ async def test_only_a_group_that_has_read_all_restored_records_moves_to_the_firs
     assert billing.positions[0].offset == restored
 
 
+async def test_a_group_that_has_not_read_an_added_partition_begins_at_its_first_restored_record(here):
+    value = records.CommittedOffset(
+        offset=0, commit_timestamp_ms=1, topic_id=SAVED.topic_id, known_partitions=1, is_start=True
+    )
+    record = records.OffsetRecord(group_id="billing", topic="orders", partition=0, value=value)
+    row = (*records.encode(record, topic(OFFSETS_TOPIC).topic_id), 1, ())
+    (billing,) = await read(here, here.log(bytes(encode_records([row]))), orders=trail(4, 10))
+    assert billing.positions[0].offset == 4
+
+
 async def test_only_offsets_of_the_saved_topic_are_restored_and_none_of_an_earlier_one_of_its_name(here):
     rows = []
     for group, topic_id in (("current", SAVED.topic_id), ("earlier", b"e" * 16)):
