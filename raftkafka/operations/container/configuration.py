@@ -60,6 +60,8 @@ class Configuration:
 
     settings: Settings
     users: Mapping[str, str]
+    listed_users: frozenset[str]
+    """The users that the variables list. Those of `--add-scram` are given only once."""
     topics: list[tuple[str, int, int, dict[str, str]]]
 
 
@@ -95,7 +97,12 @@ def read(environment: Mapping[str, str], path: str | None, overrides: Mapping[st
     if source is not None:
         settings = with_mark_file(settings, source, overrides)
     _report(settings, values, extras, translation.unused)
-    return Configuration(settings=settings, users=users | stored_users(environment), topics=topics_of(extras))
+    return Configuration(
+        settings=settings,
+        users=users | stored_users(environment),
+        listed_users=frozenset(users),
+        topics=topics_of(extras),
+    )
 
 
 def _overridden(lower: Mapping[str, Value], upper: Mapping[str, Value]) -> dict[str, Value]:

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import logging
 import os
 from collections.abc import Collection, Mapping
 from functools import partial
+from pathlib import Path
 from typing import Final
 
 from raftkafka.model.api import Request, ResponseT_co
-from raftkafka.model.api.scram import AlterUserScramCredentials
+from raftkafka.model.api.scram import AlterUserScramCredentials, ScramDeletion
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode, StorageError
 from raftkafka.model.escaping import shell_command
@@ -20,11 +22,15 @@ from raftkafka.node.main import configure_logging, refuse, run_settings
 from raftkafka.operations.container import configuration
 from raftkafka.operations.container.configuration import Configuration
 from raftkafka.operations.container.zookeeper_claim import claim_zookeeper
+from raftkafka.operations.private_files import replace_file
 
 _log = logging.getLogger("raftkafka.container")
 
 STARTED: Final = "[KafkaServer id={}] started (kafka.server.KafkaServer). Transitioning from RECOVERY to RUNNING. Kafka Server started"
 """Testcontainers and CI scripts wait for these phrases of Kafka's log."""
+
+LISTED_USERS: Final = "listed-users.json"
+"""A file beside the Raft files, with the names that the variables had at the last start."""
 
 _USERS_SHOWN: Final = 20
 _POLL_S: Final = 0.02
@@ -50,7 +56,12 @@ async def _finish_start(wanted: Configuration, node: Node) -> None:
         await asyncio.sleep(_POLL_S)
     for name, password in wanted.users.items():
         await _set_password(node, name, password)
-    warn_of_other_users({each.user for each in node.parts.store.image.credentials}, wanted.users)
+    record = Path(node.parts.consensus.directory, LISTED_USERS)
+    removed = recorded_users(record).difference(wanted.users)
+    for name in sorted(removed):
+        await _delete_user(node, name)
+    record_users(record, wanted.listed_users)
+    warn_of_other_users({each.user for each in node.parts.store.image.credentials} - removed, wanted.users)
     for name, partitions, replicas, configs in wanted.topics:
         topic = NewTopic(
             name=name, num_partitions=partitions, replication_factor=replicas, configs=tuple(configs.items())
@@ -66,20 +77,49 @@ async def _set_password(node: Node, name: str, password: str) -> None:
     from raftkafka.client.admin.passwords import upsertion
 
     changes = [await asyncio.to_thread(upsertion, name, password, each, ITERATIONS_MIN) for each in ScramMechanism]
-    request = AlterUserScramCredentials(upsertions=tuple(changes))
+    await _alter_user(node, AlterUserScramCredentials(upsertions=tuple(changes)), f"the user {name} cannot be created")
+    key = CredentialKey(name, changes[-1].mechanism)
+    await node.parts.store.wait_for(lambda image: key in image.credentials, timeout_s=_TIMEOUT_S)
+
+
+def recorded_users(record: Path) -> frozenset[str]:
+    """Without a readable record, no user is deleted, and the warning names them all."""
+    try:
+        return frozenset(json.loads(record.read_bytes()))
+    except (OSError, ValueError, TypeError):
+        return frozenset()
+
+
+def record_users(record: Path, names: frozenset[str]) -> None:
+    try:
+        if names != recorded_users(record):
+            replace_file(record, json.dumps(sorted(names)).encode())
+    except OSError as error:
+        _log.warning("cannot write %s: %s", record, error.strerror)
+
+
+async def _delete_user(node: Node, name: str) -> None:
+    # One request for each mechanism, because a credential that is missing fails all changes of its user.
+    for mechanism in ScramMechanism:
+        request = AlterUserScramCredentials(deletions=(ScramDeletion(name=name, mechanism=mechanism),))
+        await _alter_user(node, request, f"the user {name} cannot be deleted", accepted=ErrorCode.RESOURCE_NOT_FOUND)
+    _log.info("the user %s is deleted, because the variables no longer list it", name)
+
+
+async def _alter_user(
+    node: Node, request: AlterUserScramCredentials, failure: str, *, accepted: ErrorCode = ErrorCode.NONE
+) -> None:
     while True:
         [result] = (await _ask(node, request)).results
         if result.error_code not in _TRANSIENT:
             break
         await asyncio.sleep(_RETRY_S)
-    if result.error_code is not ErrorCode.NONE:
-        raise ConfigurationError(f"the user {name} cannot be created: {result.error_message or result.error_code.name}")
-    key = CredentialKey(name, changes[-1].mechanism)
-    await node.parts.store.wait_for(lambda image: key in image.credentials, timeout_s=_TIMEOUT_S)
+    if result.error_code not in (ErrorCode.NONE, accepted):
+        raise ConfigurationError(f"{failure}: {result.error_message or result.error_code.name}")
 
 
 def warn_of_other_users(stored: Collection[str], configured: Collection[str]) -> None:
-    """The cluster does not record where a user came from, so deleting these could remove one of `rk user set`."""
+    """No record shows that these came from the variables, so deleting them could remove one of `rk user set`."""
     others = sorted(set(stored).difference(configured))
     if not others:
         return

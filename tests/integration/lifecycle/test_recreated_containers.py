@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from raftkafka.client import Admin
 from tests.support.clusters import Cluster
 from tests.support.waiting import eventually
 
@@ -44,3 +45,21 @@ async def test_each_container_has_its_vote_when_it_reports_its_start(
         await started(cluster, node_id, 2)
         await cluster.wait_isr_full("orders")
     await load.assert_nothing_lost(cluster)
+
+
+async def test_a_user_that_leaves_the_variables_is_deleted(tmp_path: Path, request: pytest.FixtureRequest) -> None:
+    cluster = Cluster(tmp_path, 1, {}, program=CONTAINER)
+    request.addfinalizer(cluster.close)
+    listeners = f"PLAINTEXT://{cluster.bootstrap},SASL_PLAINTEXT://127.0.0.1:{cluster.more_ports().client}"
+    cluster.configure(1, {"listeners": listeners})
+    for times, users in enumerate(["shop,gone", "shop"], start=1):
+        variables = ["env", f"KAFKA_CLIENT_USERS={users}", f"KAFKA_CLIENT_PASSWORDS={users}"]
+        cluster.prefix = lambda _, words=variables: words
+        cluster.start()
+        await started(cluster, 1, times)
+        async with Admin(cluster.bootstrap) as admin:
+            if times == 1:
+                await admin.set_password("by-hand", "made-up")
+            found = {each.user for each in await admin.describe_user_scram_credentials()}
+        assert found == {"by-hand", *users.split(",")}
+        await cluster.stop()

@@ -232,6 +232,18 @@ def test_a_variable_that_cannot_be_applied_stops_the_start(variables, said):
         settings_of(variables)
 
 
+def test_only_users_that_the_variables_have_listed_are_recorded_for_deletion(tmp_path):
+    home = {"HOME": str(tmp_path)}
+    (tmp_path / ".raftkafka-users").write_text('["formatted", "made-up"]\n')
+    wanted = configuration.read(SASL | home | {"KAFKA_CLIENT_USERS": "a", "KAFKA_CLIENT_PASSWORDS": "b"}, None, {})
+    record = tmp_path / start.LISTED_USERS
+    assert (set(wanted.users), start.recorded_users(record)) == ({"a", "formatted"}, set())
+    start.record_users(record, wanted.listed_users)
+    assert start.recorded_users(record) == {"a"}
+    record.write_text('["a')
+    assert not start.recorded_users(record)
+
+
 def test_a_start_names_the_users_that_the_variables_lack(caplog):
     start.warn_of_other_users({"shop"}, {"shop": "secret"})
     assert not caplog.records
