@@ -73,7 +73,7 @@ def in_own_context(work: Awaitable[object]) -> Generator[Any, Any, None]:
             resume, given = steps.throw, error
 
 
-class _HandlerThread(threading.Thread):
+class HandlerThread(threading.Thread):
     """A daemon that does not pass this status on, so Python waits at the exit for the threads that a handler starts.
 
     A new thread copies `daemon` from the thread that creates it. Within `run`, this one reports its own creator's value.
@@ -108,7 +108,7 @@ class HandlerThreads:
 
     def submit(self, handler: Callable[[_Record], object], record: _Record) -> Future[object]:
         if not self._idle.acquire(blocking=False):
-            _HandlerThread(self._serve, f"raftkafka-handler_{self._count}").start()
+            HandlerThread(self._serve, f"raftkafka-handler_{self._count}").start()
             self._count += 1
         future: Future[object] = Future()
         self._calls.put((future, partial(copy_context().run, handler, record)))

@@ -14,6 +14,7 @@ from functools import partial
 from typing import Final
 
 from raftkafka.client.producer.due_times import Delay
+from raftkafka.client.producer.futures import observe
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.types import ConsumerRecord, Headers, RecordMetadata
 from raftkafka.model.errors import ApiError
@@ -63,7 +64,7 @@ class TracedProducer:
         except BaseException as error:
             _failed(span, error)
             raise
-        future.add_done_callback(partial(_sent, span))
+        observe(future, partial(_sent, span))
         return future
 
     async def send_and_wait(
@@ -147,13 +148,11 @@ def _describe(span: Span, operation: str, topic: str) -> None:
     span.set("messaging.destination.name", topic)
 
 
-def _sent(span: Span, future: asyncio.Future[RecordMetadata]) -> None:
-    if future.cancelled():
-        _failed(span, asyncio.CancelledError())
-    elif (error := future.exception()) is not None:
-        _failed(span, error)
+def _sent(span: Span, outcome: RecordMetadata | BaseException) -> None:
+    if isinstance(outcome, BaseException):
+        _failed(span, outcome)
     else:
-        _acknowledged(span, future.result())
+        _acknowledged(span, outcome)
 
 
 def _acknowledged(span: Span, metadata: RecordMetadata) -> None:

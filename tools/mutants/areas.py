@@ -37,8 +37,8 @@ AREAS = {
     "promotions": "broker/links/controller/promotion metadata/decide/promotions.py metadata/applying/mirroring.py "
     "broker/partitions/mirror_rules.py",
     "registry": "registry",
-    "commits": "client/losses.py client/consumer/last_read.py client/consumer/dispatch.py client/consumer/marking.py "
-    "client/consumer/unfinished.py client/producer/senders.py client/consumer/group/*commit*.py "
+    "commits": "client/losses.py client/outputs.py client/consumer/current.py client/consumer/iteration.py "
+    "client/consumer/dispatch.py client/consumer/marking.py client/consumer/group/*commit*.py "
     "client/consumer/group/open_transactions.py client/transaction_outcome.py",
 }
 """Patterns below raftkafka/, separated by spaces."""

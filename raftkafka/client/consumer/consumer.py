@@ -1,8 +1,8 @@
 """The public consumer, with manually assigned partitions or as a member of a group. Layer 3.
 
 Invariant: a partition's position is the offset after the last record returned, unless a `seek` or a reset moved it.
-Leader changes are invisible to the application. Automatic commits cover only records that the application has
-finished, and whose outputs are acknowledged (`client.losses`). Only a seek goes behind a commit.
+Leader changes are invisible to the application. Commits cover only done records (`current`, `dispatch`) whose
+outputs are acknowledged (`client.outputs`). Only a seek goes behind a commit.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from math import inf
 from operator import index
 from random import Random
@@ -24,11 +24,11 @@ from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.security import SecurityOptions, client_security
-from raftkafka.client.consumer.callers import Callers, notes_caller
+from raftkafka.client.consumer.call_site import CallSite, notes_call_site
 from raftkafka.client.consumer.fetcher import Fetcher, FetchSettings
-from raftkafka.client.consumer.last_read import LastRead
 from raftkafka.client.consumer.reading import Reading
 from raftkafka.client.consumer.slices import Slices
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.transaction_outcome import TransactionOutcome
 from raftkafka.client.types import (
     OffsetAndMetadata,
@@ -39,17 +39,18 @@ from raftkafka.client.types import (
 from raftkafka.client.validation import checked_topic
 from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.backoff import Backoff
-from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
+from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.ids import GroupId, TimestampMs
 
 if TYPE_CHECKING:
     # Group support is imported only with a `group_id`: most consumers that commands start have none.
+    from raftkafka.client.consumer.current import Current
     from raftkafka.client.consumer.dispatch import Dispatch
+    from raftkafka.client.consumer.fetch_state import PartitionFetch
     from raftkafka.client.consumer.group.assignment import Participation
     from raftkafka.client.consumer.group.assignors.values import Assignor
     from raftkafka.client.consumer.group.listener import ConsumerRebalanceListener
     from raftkafka.client.consumer.group.settings import GroupSettings
-    from raftkafka.client.consumer.unfinished import OpenBatch
 
 _log = logging.getLogger("raftkafka.client")
 
@@ -62,9 +63,10 @@ _ISOLATION_LEVELS: Final[Mapping[str, int]] = {"read_uncommitted": 0, "read_comm
 class Consumer(Reading):
     """Use `async with Consumer(...)`, or `start` and `stop`, inside a running event loop; one task reads at a time.
 
-    Names and defaults are Kafka's; times are in milliseconds and sizes in bytes. `run` and `batch` know which records
-    are finished, and commit only those. With `poll` and `async for`, a record counts as processed at the next read, as
-    in Kafka. That also holds for `poll_values`, which is several times faster, and for the undecoded `poll_batches`.
+    Names and defaults are Kafka's; times are in milliseconds and sizes in bytes. A record is done when the code that
+    received it comes back without an exception: its handler returns, its `batch` block ends, or the same `async for` asks
+    for the next record. Only done records are committed. `poll` is Kafka's low-level call, whose records are done at the
+    next read. So are those of `poll_values`, which is several times faster, and of the undecoded `poll_batches`.
 
     If `client_rack` matches a `broker.rack` and the brokers have a `replica.selector.class`, the consumer reads from
     the replica in that rack (KIP-392). All assignors except `roundrobin` prefer partitions with a replica in the
@@ -181,8 +183,6 @@ class Consumer(Reading):
                 remote_assignor=group_remote_assignor,
             )
         self._is_entered = False
-        self._commit_error: BaseException | None = None
-        """Why the last `commit` has failed. Handling this exception says nothing about the records."""
 
     async def start(self) -> None:
         if self._running:
@@ -199,61 +199,56 @@ class Consumer(Reading):
         )
         self._fetcher = Fetcher(router=self._router, settings=self._settings, random=self._random)
         self._slices = Slices()
-        self._outputs = losses.Outputs()
+        self._outputs = Outputs()
         if self._group_settings is not None:
             from raftkafka.client.consumer.group.assignment import Participation
 
-            self._callers = Callers(self._outputs)
-            self._last_read = LastRead(self._callers)
             self._group = Participation(
                 router=self._router,
                 fetcher=self._fetcher,
                 settings=self._group_settings,
                 random=self._random,
                 outputs=self._outputs,
-                of_caller=lambda: self._work().of_caller(),
+                of_handler=self._of_handler,
                 client_rack=self._client_rack,
                 may_block=self._has_sockets,
             )
         self._running, self._is_stopping = True, False
         await self._router.start()
 
-    @notes_caller
+    @notes_call_site
     async def stop(self) -> None:
-        """Commit the positions if auto-commit is on, then leave the group.
+        """Commit the done records if auto-commit is on, then leave the group."""
+        await self._stop(self._take_call_site(), commit_limit_s=inf)
 
-        Unfinished records are left out. So are those of the last poll, while an exception is being handled.
-        """
-        await self._stop(None)
-
-    async def _stop(self, error: BaseException | None) -> None:
+    async def _stop(self, site: CallSite, *, commit_limit_s: float) -> None:
         if not self._running:
             return
         self._router.thread.check()
-        self._end_last_read(error)
-        self._is_stopping, self._rest_of_batch = True, iter(())
+        self._end_reading(site)
+        self._is_stopping = True
         try:
-            if self._batch is not None:
-                self._batch.rewind()
             if self._dispatch is not None:
                 await self._dispatch.close()
             if self._group is not None and self._running:
                 await self._router.start()
-                await self._group.close(inf if error is None else losses.ENDING_TIMEOUT_S)
+                await self._group.close(commit_limit_s)
         finally:
             if self._running:
-                self._running, self._commit_error = False, None
+                self._running, self._current = False, None
                 self._outputs.close()
                 await self._fetcher.stop()
                 await self._router.stop()
                 self._fetcher.arrived.set()  # wake waiting readers
 
-    def _end_last_read(self, error: BaseException | None = None) -> None:
-        if self._group is not None and self._callers is not None and self._last_read is not None:
-            is_orderly = self._last_read.end(self._callers.latest, error)
-            self._group.committer.end(is_orderly=is_orderly and self._dispatch is None and self._batch is None)
+    def _end_reading(self, site: CallSite) -> None:
+        if self._current is not None and self._current.end(site):
+            self._has_failed = True
+        if self._group is not None:
+            self._group.committer.is_failing = self._has_failed or self._is_failing(site) or self._dispatch is not None
 
     def _abandoned(self) -> None:
+        self._outputs.end_work()
         if self._group_settings is not None and not self._is_entered and not self._is_stopping:
             _log.warning(
                 "a consumer of group %r was not stopped: its last offsets are not committed, and its partitions stay idle until its "
@@ -266,14 +261,14 @@ class Consumer(Reading):
         self._is_entered = True
         return self
 
-    @notes_caller
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """After an exception, the records of the last poll count as unprocessed, unless a commit has covered them."""
+        """Like `stop`. After an exception, the last commit may take at most 10 s."""
         self._is_entered = False
         try:
-            await self._stop(error)
+            site = CallSite.here()._replace(exception=error)
+            await self._stop(site, commit_limit_s=inf if error is None else losses.ENDING_TIMEOUT_S)
         except RecordsLostError as loss:  # from the commit of a listener
             if error is None:
                 raise
@@ -320,15 +315,20 @@ class Consumer(Reading):
         self._has_choice = True
         group.subscribe(wanted if pattern is None else pattern_of(pattern), listener)
 
-    @notes_caller
+    @notes_call_site
     async def unsubscribe(self) -> None:
         """Leave the group, after a final auto-commit as in `stop`, or drop the manual assignment."""
+        site = self._take_call_site()
         self._check_running()
-        self._end_last_read()
-        if self._group is not None and self._group.subscribed:
-            await self._group.unsubscribe()
-        else:
-            self._fetcher.assign(())
+        self._end_reading(site)
+        try:
+            if self._group is not None and self._group.subscribed:
+                await self._group.unsubscribe()
+            else:
+                self._fetcher.assign(())
+        finally:
+            if self._group is not None:
+                self._group.committer.is_failing = False
 
     def subscription(self) -> list[str]:
         """The subscribed topics; for a pattern, the topics that currently match."""
@@ -346,15 +346,15 @@ class Consumer(Reading):
 
     # Commits
 
-    @notes_caller
+    @notes_call_site
     async def commit(self, offsets: Mapping[TopicPartition, int | OffsetAndMetadata] | None = None) -> None:
-        """Commit these offsets, by default the positions of all assigned partitions.
+        """Commit these offsets, by default those after the done records of all assigned partitions.
+
+        If the code that has received the current records calls this, they become done. In an `except` or `finally`
+        block that handles an exception, and in a task or thread that this code has started, they are committed only if
+        they become done later. So are records whose outputs are in an open transaction, or were aborted.
 
         The commit is final: only a seek, or offsets that the program gives, go behind it.
-
-        With `run` and `batch`, the positions are those of the finished records, and of the handler or block that calls
-        this. In an `except` or `finally` block, the unfinished records count only once the program reads again or ends
-        in good order.
 
         Raises:
             RecordsLostError: records that the reader has sent have failed, and no future has passed that on.
@@ -364,35 +364,31 @@ class Consumer(Reading):
             ApiError: the commit is refused, or its outcome is unknown (REQUEST_TIMED_OUT after
                 `default_api_timeout_ms`).
         """
+        site = self._take_call_site()
         self._check_running()
-        group = self._needed_group("commit")
-        assert self._callers is not None
-        assert self._last_read is not None
-        committer, caller, work = group.committer, self._callers.latest, self._work()
-        failure = None if caller.exception in (work.earlier_exception, self._commit_error) else caller.exception
-        has_failed = failure is not None or self._last_read.is_abandoned
-        withdraw = None
+        committer = self._needed_group("commit").committer
+        work, is_failing = self._work(), self._is_failing(site)
         if offsets is not None:
-            pending = committer.given(_places(offsets))
-        elif has_failed:
-            pending = committer.positions(including=())
-            withdraw = committer.postpone(work.of_caller(), after_error=isinstance(failure, Exception))
-            self._last_read.committer = caller
+            pending, may_pass_current = committer.given(_places(offsets)), True
         else:
-            pending = committer.positions(including=work.of_caller())
-        try:
-            await committer.commit(pending, has_failed=has_failed, timeout_s=self._api_timeout_s)
-        except ApiError as error:
-            self._commit_error = None if has_failed else error
-            is_refused = isinstance(error, RecordsLostError) or error.code is not ErrorCode.REQUEST_TIMED_OUT
-            if is_refused and withdraw is not None:
-                withdraw()  # a refused commit does not count later either
-            raise
+            pending = committer.positions(including=() if work is None else work.of_caller())
+            may_pass_current = work is not None and not is_failing and work.is_receiver(site)
+        if is_failing or self._has_failed:
+            pending.accepts_seen_failures = False
+        await committer.commit(pending, may_pass_current=may_pass_current, timeout_s=self._api_timeout_s)
 
-    def _work(self) -> Dispatch | OpenBatch | LastRead:
-        """What has the unfinished records."""
-        assert self._last_read is not None
-        return self._dispatch or self._batch or self._last_read
+    def _work(self) -> Dispatch | Current | None:
+        """What has the current records."""
+        return self._dispatch or self._current
+
+    def _is_failing(self, site: CallSite) -> bool:
+        work = self._work()
+        return site.is_failing(None if work is None else work.earlier_exception)
+
+    def _of_handler(self) -> Collection[PartitionFetch]:
+        """Any thread may call this."""
+        dispatch = self._dispatch
+        return () if dispatch is None else dispatch.of_caller()
 
     async def _commit_in_transaction(
         self,
@@ -413,23 +409,25 @@ class Consumer(Reading):
                 "offsets in a transaction need a consumer with enable_auto_commit=False: otherwise they are also committed outside the transaction"
             )
         if offsets is None:
-            own = self._work().of_caller()
+            own = () if (work := self._work()) is None else work.of_caller()
             # Another handler may have its record in another transaction, which this one must not overwrite.
             others = self._dispatch.busy if own and self._dispatch is not None else ()
             partitions = [each for each, state in self._fetcher.states.items() if state in own or state not in others]
             pending = group.committer.positions(own, partitions)
         else:
             pending = group.committer.given(_places(offsets))
-        return await group.committer.commit_in(outcome, pending, writer=writer, timeout_s=timeout_s)
+        may_pass_current = offsets is not None or not self._is_failing(CallSite.here())
+        return await group.committer.commit_in(
+            outcome, pending, may_pass_current=may_pass_current, writer=writer, timeout_s=timeout_s
+        )
 
     async def seek_to_committed(self, *partitions: TopicPartition) -> None:
-        """Seek these partitions (default: all assigned) to their committed offsets. Use after an aborted transaction.
+        """Seek these partitions (default: all assigned) to their committed offsets.
 
         A partition without a committed offset returns to where reading started. Raises ApiError.
         """
         self._check_running()
         committer = self._needed_group("seek_to_committed").committer
-        committer.postponed.decide(goes_on=True)
         await committer.commit_postponed()
         places = await self.committed(partitions or self.assignment())
         for each, place in places.items():

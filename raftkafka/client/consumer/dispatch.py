@@ -1,7 +1,7 @@
 """Calls a handler for each record of a consumer, for several partitions at once. Layer 3.
 
-Invariants: a partition has at most one running handler, so its order holds. The handler's record is `unfinished` until
-the handler returns, and only a commit of that handler covers it. The member gives up no partition while its handler
+Invariants: a partition has at most one running handler, so its order holds. The handler's record is done when
+the handler returns, or commits it itself. The member gives up no partition while its handler
 runs. No handler starts while the handlers' producers lack room.
 """
 
@@ -16,12 +16,13 @@ from contextvars import ContextVar
 from functools import partial
 from typing import Final
 
+from raftkafka.client.consumer.call_site import CallSite
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import new_record
 from raftkafka.client.consumer.fetcher import Fetcher
 from raftkafka.client.consumer.slices import Slices
-from raftkafka.client.handlers import HandlerThreads, complete, in_own_context, is_async
-from raftkafka.client.losses import Outputs
+from raftkafka.client.handlers import HandlerThread, HandlerThreads, complete, in_own_context, is_async
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.types import ConsumerRecord, TopicPartition
 
 _log = logging.getLogger("raftkafka.client")
@@ -82,7 +83,11 @@ class Dispatch:
     def of_caller(self) -> Collection[PartitionFetch]:
         """The partition of the running handler that calls this, itself or through a task or thread that it starts."""
         record = self._handled.get(None)
-        return [state for state in self._turns if record is not None and state.handled is record]
+        return [state for state in list(self._turns) if record is not None and state.handled is record]
+
+    def is_receiver(self, site: CallSite) -> bool:
+        """Whether the handler itself makes the call. A task or thread that it has started does not see its exception."""
+        return isinstance(site.runner, HandlerThread) or site.runner in self._turns.values()
 
     def start_turns(self) -> None:
         if self._outputs.is_crowded:
@@ -96,6 +101,7 @@ class Dispatch:
                 self._fetcher.last_in_turn(state)
                 self._turns[state] = task = self._loop.create_task(self._take_turn(state))
                 task.add_done_callback(partial(self._end_turn, state))
+                self._outputs.begin_work()
 
     async def _make_room(self) -> None:
         """It is no part of a turn, so that neither a drain nor a rebalance waits for it."""
@@ -144,6 +150,7 @@ class Dispatch:
     async def _take_turn(self, state: PartitionFetch) -> None:
         time, task = self._loop.time, self._turns[state]
         self.earlier_exception, outputs = sys.exception(), self._outputs
+        outputs.watch_afresh()  # a transaction must learn of each partition that sends in it
         ends_at = time() + TURN_S
         watchdog = self._loop.call_later(TURN_S + self._overdue_s, self._report_overdue, state)
         try:
@@ -151,13 +158,15 @@ class Dispatch:
                 await asyncio.wait([asyncio.wrap_future(call)])
             take_record = state.buffered.take_record
             while not (self.is_draining or state.paused or state.topic_partition in self._leaving):
-                state.unfinished = state.buffered.position
+                state.current_from = state.buffered.position
                 if (record := state.take(take_record)) is not None:
                     await in_own_context(complete(self._call(state, new_record(state.topic_partition + record))))
                 # A task group can leave the task marked as cancelled, so that mark alone proves nothing.
                 if self._is_closed or (task.cancelling() and self._cancellations() > self._cancellations_before):
                     break  # the handler has swallowed the cancellation, and may not have finished
-                state.unfinished, state.handled = -1, None
+                state.handled = None
+                state.finish()
+                outputs.advance()
                 if (now := time()) >= self._slices.ends_at:
                     await self._slices.rest()
                 if record is None or now >= ends_at or outputs.is_crowded or task.cancelling():
@@ -196,10 +205,12 @@ class Dispatch:
 
     def _end_turn(self, state: PartitionFetch, _: object = None) -> None:
         self._turns.pop(state, None)
+        if not self._turns:
+            self._outputs.end_work()
         self._fetcher.found()
 
     def _report_overdue(self, state: PartitionFetch) -> None:
         text = (
             "%s: the handler of offset %d has run for more than %g s (max_poll_interval_ms), and blocks its partition"
         )
-        _log.warning(text, state.topic_partition, state.unfinished, self._overdue_s)
+        _log.warning(text, state.topic_partition, state.current_from, self._overdue_s)

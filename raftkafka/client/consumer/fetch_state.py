@@ -19,6 +19,7 @@ class PartitionFetch:
     __slots__ = (
         "began_at",
         "buffered",
+        "current_from",
         "error",
         "failures",
         "fetch_offset",
@@ -26,6 +27,7 @@ class PartitionFetch:
         "handled",
         "high_watermark",
         "in_flight",
+        "is_aborted",
         "is_revoked",
         "is_sought",
         "leader_only_until",
@@ -40,7 +42,6 @@ class PartitionFetch:
         "settled",
         "topic_partition",
         "tried_epoch",
-        "unfinished",
     )
 
     def __init__(self, topic_partition: TopicPartition) -> None:
@@ -51,8 +52,10 @@ class PartitionFetch:
         """With `read_committed`, this is the last stable offset."""
         self.began_at = -1
         """The offset of the last seek or reset; -1 if reading resumed at a committed offset."""
-        self.unfinished = -1
+        self.current_from = -1
         """The position before the records that the application may still be working on; -1 if there are none."""
+        self.is_aborted = False
+        """A transaction with outputs of these current records was aborted, so they cannot become done."""
         self.settled = -1
         """The offset of the last commit, or else where reading began. Only a seek goes behind it."""
         self.rewound_from = -1
@@ -96,15 +99,21 @@ class PartitionFetch:
         self.leader_only_until = until
 
     @property
-    def finished(self) -> int:
-        """The position after the finished records. A commit finishes those that it covers."""
+    def done_to(self) -> int:
+        """The position after the done records. A commit makes those that it covers done."""
         position = self.buffered.position
-        return position if self.unfinished < 0 else min(max(self.unfinished, self.settled), position)
+        return position if self.current_from < 0 else min(max(self.current_from, self.settled), position)
+
+    @property
+    def surely_done_to(self) -> int:
+        """At most `done_to`. Any thread may read it."""
+        position, current_from = self.buffered.counted_position, self.current_from
+        return position if current_from < 0 else current_from
 
     def unsettle(self, offset: float = -1) -> None:
         """The application seeks to `offset`, or the log no longer has the position. The next position is then settled.
 
-        That would finish the records since the last commit, whose outputs may be lost. So a seek that does not go
+        That would give up the records since the last commit, whose outputs may be lost. So a seek that does not go
         behind that commit leaves it settled.
         """
         if not (self.settled <= offset and self.settled < self.buffered.position):
@@ -120,14 +129,31 @@ class PartitionFetch:
         self.reset_to = None
         self.error = None
         self.not_before = 0.0
-        self.unfinished = -1
-        self.is_sought = False
+        self.current_from = -1
+        self.is_sought = self.is_aborted = False
         self.buffered.clear(offset)
 
+    def finish(self) -> None:
+        """The receiver of the current records has come back without an exception."""
+        if self.is_aborted:
+            self.rewind()
+        self.current_from = -1
+
     def rewind(self) -> None:
-        """Go back before the unfinished records, if there are any."""
-        self.go_back(self.finished)
-        self.unfinished = -1
+        """Go back before the current records, if there are any."""
+        self.go_back(self.done_to)
+        self.current_from, self.is_aborted = -1, False
+
+    def abort_from(self, offset: int) -> None:
+        """The outputs of the records from `offset` on are aborted."""
+        if self.current_from < 0:
+            self.go_back(offset)
+            return
+        if offset < self.done_to:  # the receiver cannot make up for the outputs of earlier records
+            self.go_back(offset)
+            self.current_from = offset
+        self.is_aborted = True
+        self.buffered.end_run()
 
     def go_back(self, offset: int) -> None:
         if 0 <= offset < self.buffered.position:

@@ -83,6 +83,11 @@ class Buffered:
             self._count_run(self._run)
         return self._position
 
+    @property
+    def counted_position(self) -> int:
+        """`position` without the progress of the current `run`. It changes nothing, so any thread may read it."""
+        return self._position
+
     def __bool__(self) -> bool:
         return bool(self._chunks)
 

@@ -1,29 +1,30 @@
 """The ways to read from a consumer, and what each read does first. Layer 3.
 
-Invariant: before a read takes records, the previous read counts as finished, the event loop has had its turn, and the
-group's pending work is done.
+Invariant: before a read takes records, those of the previous read are done or rewound, the event loop has had its turn,
+and the group has no pending work.
 """
 
 from __future__ import annotations
 
 import asyncio
 from asyncio.tasks import sleep
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
+from collections.abc import AsyncIterator, Callable, Coroutine
 from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from contextvars import ContextVar
 from functools import partial
 from itertools import repeat
 from operator import add, index
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from raftkafka.client.consumer.callers import Callers, notes_poller, notes_reader
+from raftkafka.client.consumer.call_site import CallSite, notes_reader
+from raftkafka.client.consumer.current import Current, LastPoll, OpenBatch
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import new_record
-from raftkafka.client.consumer.last_read import LastRead
+from raftkafka.client.consumer.iteration import Iteration
 from raftkafka.client.consumer.positions import Positions
 from raftkafka.client.consumer.slices import Slices
-from raftkafka.client.consumer.unfinished import OpenBatch
-from raftkafka.client.losses import Outputs
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.types import (
     Batch,
     ConsumerRecord,
@@ -42,7 +43,6 @@ if TYPE_CHECKING:
 _NOTHING_TO_READ_S: Final = 1.0
 """How long a read waits for another task to subscribe or assign partitions."""
 _Taken = TypeVar("_Taken")
-_NO_RECORDS: Final[Iterator[ConsumerRecord]] = iter(())
 
 
 class Reading(Positions):
@@ -50,21 +50,20 @@ class Reading(Positions):
 
     _loop: asyncio.AbstractEventLoop
     _slices: Slices
-    _current: PartitionFetch
     _outputs: Outputs
 
     def __init__(self, *, max_poll_records: int, max_poll_interval_ms: int) -> None:
         self._max_poll_records = max_poll_records
         self._overdue_s = max_poll_interval_ms / 1000
         self._group: Participation | None = None
-        self._callers: Callers | None = None
-        """Only a consumer with a group commits, so only it needs to know its callers and its last read."""
-        self._last_read: LastRead | None = None
-        self._rest_of_batch: Iterator[ConsumerRecord] = _NO_RECORDS
-        """What `async for` returns next, from the partition `_current`."""
+        self._call_site: CallSite | None = None
+        self._record_mark: ContextVar[int] = ContextVar("raftkafka.client.record")
+        self._current: Current | None = None
+        """The records of the last read, unless that was a `run`."""
         self._dispatch: Dispatch | None = None
-        self._batch: OpenBatch | None = None
-        self._has_batch_failed = False
+        self._is_batch_open = False
+        self._has_failed = False
+        """The last read has left records undone."""
         self._handler_threads: dict[TopicPartition, Future[object]] = {}
         self._is_drain_asked = self._was_drained = False
         self._running = self._is_stopping = False
@@ -75,12 +74,12 @@ class Reading(Positions):
     async def run(self, handler: RecordHandler, *, concurrency: int = 1) -> None:
         """Call `handler` with each record, until `drain`, `stop`, a cancellation or an exception of the handler.
 
-        Up to `concurrency` partitions are handled at once, each in its order. A record is finished when its handler
-        returns, and only finished records are committed. A handler that is not a coroutine function runs in a thread.
+        Up to `concurrency` partitions are handled at once, each in its order. A record is done when its handler
+        returns, and only done records are committed. A handler that is not a coroutine function runs in a thread.
         If the handlers have filled half of a producer's buffer, the next one waits for the acknowledgements.
 
         Raises what a handler or `poll` raises, once the running handlers have finished. The next read begins with the
-        record that has failed. After a RecordsLostError, the next `run` or `batch` begins at the last commit.
+        record that has failed. After a RecordsLostError, the next read begins at the last commit.
         """
         from raftkafka.client.consumer.dispatch import Dispatch
         from raftkafka.client.handlers import check_handler, clean_forks
@@ -89,8 +88,9 @@ class Reading(Positions):
         check_handler(handler)
         if index(concurrency) < 1:
             raise ValueError(f"concurrency is {concurrency}, but it must be at least 1")
-        self._leave_polling()
         outputs = self._outputs
+        outputs.watch_this_context()
+        self._begin_read(None, reads_on=False)
         self._dispatch = dispatch = Dispatch(
             self._fetcher,
             handler,
@@ -105,12 +105,16 @@ class Reading(Positions):
             self._group.release = dispatch.release
         try:
             if self._group is not None:
-                await self._unless_drained(dispatch, self._group.committer.repeat_lost(also_unraised=True))
+                await self._unless_drained(dispatch, self._repeat_lost())
             self._fetcher.wake()
             outputs.handlers = concurrency
             with clean_forks():
                 await self._dispatch_until_drained(dispatch)
-            await self._commit_postponed()
+            if dispatch.error is None:
+                await self._commit_postponed()
+        except BaseException:
+            self._has_failed = True
+            raise
         finally:
             try:
                 await dispatch.close()
@@ -122,6 +126,7 @@ class Reading(Positions):
                 if self._group is not None:
                     self._group.release = None
         if dispatch.error is not None:
+            self._has_failed = True
             raise dispatch.error
 
     async def _unless_drained(self, dispatch: Dispatch, work: Coroutine[Any, Any, None]) -> None:
@@ -164,55 +169,74 @@ class Reading(Positions):
     def batch(
         self, timeout_ms: int = 1_000, max_records: int | None = None
     ) -> AbstractAsyncContextManager[list[ConsumerRecord]]:
-        """`async with consumer.batch() as records` reads like `poll`. The list is empty if nothing arrives in time.
+        """`async with consumer.batch() as records` reads up to `max_records`. The list is empty if nothing arrives in time.
 
-        Leaving the block normally finishes the records, and only finished records are committed. After an exception or a
+        Leaving the block normally makes the records done, and only done records are committed. After an exception or a
         cancellation, they are read again. A read first waits for room in the producers that earlier blocks have used.
 
-        Raises like `poll`. After a RecordsLostError, the next `run` or `batch` begins at the last commit.
+        Raises like `poll`. After a RecordsLostError, the next read begins at the last commit.
         """
         return self._open_batch(timeout_ms, max_records)
 
     @asynccontextmanager
     async def _open_batch(self, timeout_ms: int, max_records: int | None) -> AsyncIterator[list[ConsumerRecord]]:
         self._check_readable()
-        self._leave_polling()
-        outputs, group = self._outputs, self._group
-        self._batch = batch = OpenBatch()
+        outputs = self._outputs
+        outputs.watch_this_context()
+        batch = OpenBatch(CallSite.here(), outputs, commits=self._group is not None)
+        self._begin_read(batch, reads_on=False)
+        self._is_batch_open = True
         try:
-            if group is not None:
-                await group.committer.repeat_lost(also_unraised=self._has_batch_failed)
+            await self._repeat_lost()
             if outputs.is_crowded:
                 await outputs.flush()
             taken = await self._take_within(partial(self._take_records, max_records), timeout_ms)
             records: list[ConsumerRecord] = []
             for partition, found in taken.items():
                 records += map(new_record, map(add, repeat(partition), found))
-            outputs.handlers, self._has_batch_failed = 1, True
-            with batch.block():
-                yield records
+            outputs.handlers = 1
+            try:
+                with batch.block():
+                    yield records
+            except BaseException:
+                self._has_failed = True
+                raise
             batch.finish()
-            self._has_batch_failed = False
             await self._commit_postponed()
         finally:
             batch.rewind()
-            self._batch, outputs.handlers = None, 0
+            self._is_batch_open, outputs.handlers = False, 0
 
     async def _commit_postponed(self) -> None:
         if self._group is not None and not self._is_stopping:
             await self._group.committer.commit_postponed()
 
-    def _leave_polling(self) -> None:
-        """A `run` or a `batch` begins."""
-        self._rest_of_batch = _NO_RECORDS
-        self._outputs.watch_this_context()
-        if self._group is not None and self._last_read is not None:
-            self._last_read.hand_over()
-            self._group.committer.go_on(is_polled=False)
+    def _begin_read(self, current: Current | None, *, reads_on: bool) -> None:
+        """The records of the previous read become done, or are read again."""
+        previous, self._current = self._current, current
+        if previous is not None and previous.give_way(reads_on=reads_on):
+            self._has_failed = True
 
-    @notes_poller
+    async def _repeat_lost(self) -> None:
+        if self._group is not None and self._group.committer.may_have_to_repeat(after_failure=self._has_failed):
+            await self._group.committer.repeat_lost(after_failure=self._has_failed)
+        self._has_failed = False
+
+    def _watch_caller(self) -> None:
+        if self._group is not None:
+            self._outputs.watch_this_context()
+
+    def _take_call_site(self) -> CallSite:
+        """Within a method that `notes_call_site`. The consumer must not keep the caller's exception alive."""
+        site, self._call_site = self._call_site, None
+        assert site is not None
+        return site
+
+    @notes_reader
     async def poll(self, timeout_ms: int = 0, max_records: int | None = None) -> dict[TopicPartition, list[Record]]:
         """Return up to `max_records` records (default `max_poll_records`), waiting up to `timeout_ms` for the first.
+
+        This is Kafka's low-level call: the next read makes the records done, whether they were processed or not.
 
         Raises:
             ApiError: OFFSET_OUT_OF_RANGE with auto_offset_reset "none", CORRUPT_MESSAGE, or another broker error. All
@@ -234,7 +258,7 @@ class Reading(Positions):
                 break
         return taken
 
-    @notes_poller
+    @notes_reader
     async def poll_values(self, timeout_ms: int = 0) -> list[Values]:
         """Return all buffered values, waiting up to `timeout_ms` for the first. Raises like `poll`."""
 
@@ -244,7 +268,7 @@ class Reading(Positions):
 
         return await self._poll(take, timeout_ms)
 
-    @notes_poller
+    @notes_reader
     async def poll_batches(self, timeout_ms: int = 0) -> list[Batch]:
         """Return all buffered record batches undecoded, waiting up to `timeout_ms` for the first. Raises like `poll`."""
 
@@ -255,30 +279,48 @@ class Reading(Positions):
         return await self._poll(take, timeout_ms)
 
     def __aiter__(self) -> AsyncIterator[ConsumerRecord]:
-        return self
+        """A record is done when the same loop asks for the next one. A new loop begins with the undone record.
 
-    @notes_reader
+        The loop waits indefinitely, and ends when the consumer stops. It raises like `poll`.
+        """
+        if not self._running:
+            return self  # `__anext__` ends the loop
+        self._watch_caller()
+        return Iteration(self, self._group, self._loop.time)
+
     async def __anext__(self) -> ConsumerRecord:
-        """Return the next record of any assigned partition, waiting indefinitely. Raises like `poll`."""
-        # Most records follow another of the same batch, and nothing else has changed.
-        callers, group = self._callers, self._group
-        if self._running and self._loop.time() < self._slices.ends_at:
-            if callers is None or group is None:
-                for following in self._rest_of_batch:
-                    return following
-            elif callers.latest is callers.reader and not group.attention:
-                for following in self._rest_of_batch:
-                    self._current.unfinished = following[2]
-                    return following
+        """Read on: the previous record is done, even if a loop has left it undone. Waits and raises like a loop."""
+        iteration = self._current
         if not self._running:
             raise StopAsyncIteration
-        self._begin_poll()
+        if type(iteration) is not Iteration:
+            self._check_readable()
+            iteration = Iteration(self, self._group, self._loop.time)
+            self._begin_read(iteration, reads_on=True)
+            iteration.is_shared = True
+        elif not iteration.is_shared and iteration.receiver.runner is not asyncio.current_task():
+            iteration.is_shared = True
+        iteration.has_begun = True
+        return await iteration.__anext__()
+
+    async def _read_on(self, iteration: Iteration) -> ConsumerRecord:
+        if not self._running:
+            raise StopAsyncIteration
+        self._check_readable()
+        iteration.check_not_replaced()
+        self._watch_caller()
+        self._begin_read(iteration, reads_on=iteration.has_begun)
+        iteration.has_begun, iteration.is_replaced = True, False
+        await self._repeat_lost()
         if self._loop.time() >= self._slices.ends_at:
             await self._slices.rest()
         while self._running:
+            iteration.check_not_replaced()
             await self._attend()
+            iteration.check_not_replaced()
             while not self._is_stopping and (state := self._fetcher.next_readable()) is not None:
                 if (record := self._next_of(state)) is not None:
+                    iteration.go_on_in(state)
                     return record
             self._fetcher.raise_error()
             self._fetcher.wake()  # the buffers may have been full of markers
@@ -293,14 +335,17 @@ class Reading(Positions):
         if buffered.bytes != before_bytes:  # the records of one response are read
             self._fetcher.last_in_turn(state)
             self._fetcher.wake()
-        if record is None:
-            return None
-        self._current, self._rest_of_batch = state, buffered.run()
-        return new_record(state.topic_partition + record)
+        return None if record is None else new_record(state.topic_partition + record)
 
     async def _poll(self, take: Callable[[], _Taken], timeout_ms: int) -> _Taken:
-        self._begin_poll()
-        return await self._take_within(take, timeout_ms)
+        site = self._take_call_site()
+        self._check_readable()
+        poll = LastPoll(site, self._outputs, commits=self._group is not None)
+        self._begin_read(poll, reads_on=True)
+        await self._repeat_lost()
+        if taken := await self._take_within(take, timeout_ms):
+            poll.hand_out()
+        return taken
 
     async def _take_within(self, take: Callable[[], _Taken], timeout_ms: int) -> _Taken:
         deadline = self._loop.time() + timeout_ms / 1000
@@ -326,19 +371,12 @@ class Reading(Positions):
             except TimeoutError:
                 return take()
 
-    def _begin_poll(self) -> None:
-        """Mark the records of the previous read as processed."""
-        self._check_readable()
-        self._rest_of_batch = _NO_RECORDS
-        if self._group is not None and self._callers is not None and self._last_read is not None:
-            self._last_read.begin(self._callers.latest)
-            self._group.committer.go_on(is_polled=True)
-
     async def _attend(self) -> None:
+        if self._current is not None:
+            self._current.finish()  # a read that has found only markers has nothing to process
+        elif self._dispatch is not None and not self._dispatch.busy:
+            self._outputs.advance()
         if (group := self._group) is not None:
-            unfinished = self._batch or self._last_read
-            assert unfinished is not None
-            unfinished.finish()  # a read that has found only markers has nothing to process
             group.last_poll = self._loop.time()
             if group.attention and not self._is_stopping:
                 await group.attend()
@@ -380,15 +418,15 @@ class Reading(Positions):
         return [] if self._is_stopping else self._fetcher.readable()
 
     def _read(self, state: PartitionFetch, take: Callable[[], _Taken]) -> _Taken | None:
-        if (unfinished := self._batch or self._last_read) is not None:
-            unfinished.add(state)
+        assert self._current is not None
+        self._current.add(state)
         return state.take(take)
 
     def _check_readable(self) -> None:
         self._check_running()
         if self._dispatch is not None:
             raise ValueError("another task is in run() of this consumer")
-        if self._batch is not None:
+        if self._is_batch_open:
             raise ValueError("a batch() of this consumer is open: leave its block before the next read")
 
     def _check_running(self) -> None:

@@ -11,7 +11,8 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from raftkafka.client.losses import Losses, Outputs
+from raftkafka.client.losses import Losses
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.producer.batch import PartitionQueue, ProducerBatch
 from raftkafka.client.producer.bulk import BulkDelivery
 from raftkafka.client.producer.compiled import Room

@@ -10,7 +10,8 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from raftkafka.client.losses import Losses, Outputs
+from raftkafka.client.losses import Losses
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.producer.futures import Delivery, Outcome
 from raftkafka.client.types import RecordMetadata
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -136,12 +137,12 @@ class AwaitingMetadata:
     def _fail_together(self, failed: Sequence[_Waiting], error: Exception) -> None:
         outcome = Outcome(self._loop)
         for index, waiting in enumerate(failed):
-            self._drop(waiting.size_bytes)
             outcome.adopt(index, waiting.future)
         if self._on_failure is None:
             outcome.fail(error, len(failed), self._losses)
         else:
             outcome.fail(self._on_failure(error), len(failed), None)
+        self._drop(sum([each.size_bytes for each in failed]))  # last: another thread takes free memory for the end
 
     def _note_if_empty(self) -> None:
         if not self._queues:

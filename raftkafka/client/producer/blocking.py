@@ -18,9 +18,8 @@ from types import TracebackType
 from typing import Any, Final, Self
 from weakref import finalize
 
-from raftkafka.client.losses import WATCHING
 from raftkafka.client.producer.due_times import Delay
-from raftkafka.client.producer.forks import PROCESS, is_uwsgi_master, report_at_end
+from raftkafka.client.producer.forks import PROCESS, is_daemon_process, is_uwsgi_master, report_at_end
 from raftkafka.client.producer.log_relay import HANDLED_LINE, Line, Subject
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.producer.producer_thread import Given, ProducerThread
@@ -40,7 +39,8 @@ class BlockingProducer:
     A logging handler may call it. The producer's lines about its own connections are then not sent, since each could
     cause another one.
 
-    In the master process of uWSGI, each `send` waits for its record, for up to 10 s, and then disconnects.
+    In the master process of uWSGI, each `send` waits for its record, for up to 10 s, and then disconnects. In a process
+    of a `multiprocessing.Pool`, which is killed without notice, each `send` waits for its record and raises its failure.
     """
 
     def __init__(self, bootstrap_servers: str | Sequence[str] = "localhost:9092", **settings: Any) -> None:
@@ -76,12 +76,15 @@ class BlockingProducer:
 
         Raises:
             BufferFullError: `buffer_memory` has stayed full for `max_block_ms`; the record was not accepted.
-            ApiError: MESSAGE_TOO_LARGE if the record exceeds `max_request_size`.
+            ApiError: MESSAGE_TOO_LARGE if the record exceeds `max_request_size`. In a process of a pool, any failure.
             NotRunningError: after `stop`.
             TypeError: the topic, key, value or a header has the wrong type.
             ValueError: both `delay` and `at` are given, or `at` has no time zone.
         """
-        return self._send(topic, partition, (key, value, timestamp_ms, headers, delay, at), None)
+        future = self._send(topic, partition, (key, value, timestamp_ms, headers, delay, at), None)
+        if (thread := self._thread) is not None and thread.waits_at_send:
+            thread.wait_for(future)
+        return future
 
     def send_and_wait(
         self,
@@ -138,7 +141,7 @@ class BlockingProducer:
         """Flush, and close the connections of this process.
 
         Raises:
-            RecordsLostError: records of any thread have failed, and the program has not seen that failure. While an
+            RecordsLostError: records of any thread have failed, and the program has not used their futures. While an
                 exception is being handled, the error is logged and added to it as a note instead.
         """
         handled = sys.exception()
@@ -170,7 +173,7 @@ class BlockingProducer:
         if self._thread is None and is_uwsgi_master():
             return self._send_and_disconnect(topic, partition, given)
         thread = self._thread or self._start()
-        future = thread.send(topic, partition, given, WATCHING.get(), subject=subject, timeout_s=timeout_s)
+        future = thread.send(topic, partition, given, subject=subject, timeout_s=timeout_s)
         if PROCESS.is_exiting and line is None:
             thread.flush(is_orderly=False)  # no other flush follows
             self._raise_losses()
@@ -181,7 +184,7 @@ class BlockingProducer:
         with self._lock:
             thread = self._new_thread()
             try:
-                return thread.send(topic, partition, given, WATCHING.get(), subject=_RECORD, timeout_s=None)
+                return thread.send(topic, partition, given, subject=_RECORD, timeout_s=None)
             finally:
                 thread.stop(is_orderly=False)
 
@@ -207,7 +210,9 @@ class BlockingProducer:
         if self._is_stopped:
             raise NotRunningError("the producer was stopped")
         self._losses = self._losses or ThreadLosses()
-        return ProducerThread(self._new_producer, self._losses, on_end=PROCESS.threads.discard)
+        return ProducerThread(
+            self._new_producer, self._losses, on_end=PROCESS.threads.discard, waits_at_send=is_daemon_process()
+        )
 
     def _stop(self, ending: BaseException | None, *, is_orderly: bool) -> None:
         PROCESS.notice_fork()

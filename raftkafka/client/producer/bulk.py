@@ -100,8 +100,8 @@ class BulkDelivery(Outcome):
 
     def use(self, index: int) -> None:
         super().use(index)
-        for loss in self._losses_by_sending:
-            loss.total = 1  # the one future stands for all records
+        if self._loss is not None:
+            self._loss.total = 1  # the one future stands for all records
 
     def _has_unused_futures(self, used: int, count: int) -> bool:
         return not used

@@ -10,14 +10,17 @@ import logging
 import os
 import sys
 import threading
+import traceback
+from collections.abc import Callable
 from functools import partial
-from typing import Protocol
+from typing import NoReturn, Protocol
 from weakref import WeakSet
 
 from raftkafka.client.producer.log_relay import Line, Subject, handling
 from raftkafka.client.producer.producer_thread import ProducerThread
 from raftkafka.client.producer.thread_losses import ThreadLosses
 from raftkafka.client.types import RecordsLostError
+from raftkafka.model.errors import RaftKafkaError
 
 _log = logging.getLogger("raftkafka.client")
 
@@ -39,6 +42,15 @@ def is_uwsgi_master() -> bool:
     return not (uwsgi.worker_id() or uwsgi.mule_id() or is_spooler)
 
 
+def is_daemon_process() -> bool:
+    """Whether the parent will kill this process when it needs it no longer, as a `multiprocessing.Pool` does.
+
+    Celery's workers use `billiard`, a fork of `multiprocessing`.
+    """
+    libraries = [sys.modules.get(name) for name in ("multiprocessing.process", "billiard.process")]
+    return any(each is not None and each.current_process().daemon for each in libraries)
+
+
 def report_at_end(losses: ThreadLosses, ending: BaseException | None) -> None:
     with handling(Line(losses, Subject.ITSELF)):
         losses.take_for_end().raise_at_end(ending)
@@ -51,6 +63,8 @@ class _Process:
         self.producers: WeakSet[ProcessBound] = WeakSet()
         self.threads: set[ProducerThread] = set()
         self.is_exiting = False
+        self._has_lost_records = False
+        self._exit_at_once: Callable[[int], NoReturn] | None = None
         self._pid = os.getpid()
         self._fork_locks: dict[int, threading.RLock] = {}
         """Each process has its own, since an inherited lock may be held."""
@@ -60,6 +74,8 @@ class _Process:
 
     def add(self, thread: ProducerThread) -> None:
         self.threads.add(thread)
+        if self._exit_at_once is None:
+            self._exit_at_once, os._exit = os._exit, self._flush_and_exit
         if "multiprocessing.util" in sys.modules:
             from multiprocessing import parent_process, util
 
@@ -89,7 +105,24 @@ class _Process:
             for other in errors[1:]:
                 _log.error("%s", other)
         if errors:
+            self._has_lost_records = True
             raise errors[0]
+
+    def _flush_and_exit(self, status: int) -> NoReturn:
+        """This replaces `os._exit`, with which RQ and other forking servers end a child. Python has no hook for it.
+
+        Only a process that claims success flushes. Any other status may be an emergency, and hides no loss.
+        """
+        assert self._exit_at_once is not None
+        try:
+            if status == 0:
+                self.exit()
+        except RaftKafkaError:
+            self._has_lost_records = True
+            traceback.print_exc()
+            sys.stderr.flush()
+        finally:
+            self._exit_at_once(status or int(self._has_lost_records))
 
     def before_fork(self) -> None:
         self.notice_fork()
@@ -113,7 +146,7 @@ class _Process:
         self._forks.clear()
         self._inherited += self.threads
         self.threads.clear()
-        self.is_exiting = False
+        self.is_exiting = self._has_lost_records = False
         for producer in list(self.producers):
             producer._forget_parent()
         self._pid = os.getpid()

@@ -8,30 +8,33 @@ from __future__ import annotations
 
 import asyncio
 from array import array
-from bisect import bisect_right
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from contextvars import Context
-from operator import itemgetter
-from typing import Any, Final, Self, TypeVar, cast
+from typing import Any, Final, Self, TypeVar
 
-from raftkafka.client.losses import Loss, Losses, Outputs
-from raftkafka.client.producer.senders import Sending
+from raftkafka.client.losses import Loss, Losses
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.types import UNKNOWN_OFFSET, BatchMetadata, RecordMetadata, TopicPartition
 from raftkafka.record.layout import RecordFields
 
 _NOWHERE: Final = TopicPartition("", -1)
-_NO_SENDER: Final = object()
+_NO_OUTPUTS: Final[Mapping[Outputs, int]] = {}
 _Metadata = TypeVar("_Metadata")
 
 
 class Pending:
-    """What the future of a record refers to. `outputs` are those that it belongs to, and `sender` is a task."""
+    """What the future of a record refers to: a batch, or one record that is not in a batch yet.
 
-    __slots__ = ("loop", "outputs", "sender")
+    `outputs` are those that its records belong to, each with its time at the first of them. `watching` is the value of
+    `WATCHING` for which they were last noted.
+    """
 
-    loop: asyncio.AbstractEventLoop
-    outputs: tuple[Outputs, ...]
-    sender: object
+    __slots__ = ("loop", "outputs", "watching")
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.loop = loop
+        self.outputs = _NO_OUTPUTS
+        self.watching: tuple[Outputs, ...] | None = None
 
     def join(self, index: int, future: asyncio.Future[Any]) -> None:
         """Called when the future is initialized."""
@@ -39,46 +42,29 @@ class Pending:
     def use(self, index: int) -> None:
         """Called when the program first asks the future for its outcome."""
 
-    def belongs_to(self, outputs: tuple[Outputs, ...]) -> None:
-        self.outputs = tuple(dict.fromkeys(self.outputs + outputs)) if self.outputs else outputs
-
-
-class Unbatched(Pending):
-    """One record that is not in a batch yet."""
-
-    __slots__ = ("sending",)
-
-    def __init__(self, loop: asyncio.AbstractEventLoop, sending: Sending) -> None:
-        self.loop = loop
-        self.outputs = ()
-        self.sender = sending.task
-        self.sending = sending
+    def belongs_to(self, outputs: Mapping[Outputs, int]) -> None:
+        self.outputs = {**outputs, **self.outputs}
 
 
 class Outcome(Pending):
-    """The result of one batch. `futures` holds the initialized futures by record index.
-
-    `sendings` has the runs of records from one task, each with its first index. `sender` is that of the last.
-    """
+    """The result of one batch. `futures` holds the initialized futures by record index."""
 
     __slots__ = (
         "_base_offset",
         "_done",
         "_error",
         "_log_append_time_ms",
-        "_losses_by_sending",
+        "_loss",
         "_times",
         "_topic_partition",
         "_unseen",
         "futures",
-        "sendings",
     )
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
-        self.outputs = ()
-        self.sender = _NO_SENDER
-        self.sendings: list[tuple[int, Sending]] = []
+        self.outputs = _NO_OUTPUTS
+        self.watching = None
         self.futures: dict[int, asyncio.Future[Any]] = {}
         self._topic_partition = _NOWHERE
         self._done = False
@@ -86,22 +72,14 @@ class Outcome(Pending):
         self._log_append_time_ms = -1
         self._times: Sequence[int] = ()
         self._error: Exception | None = None
-        self._losses_by_sending: Sequence[Loss] = ()
+        self._loss: Loss | None = None
         self._unseen: asyncio.Future[None] | None = None
-
-    def sent_by(self, sending: Sending, index: int) -> None:
-        """The records from `index` on belong to `sending`."""
-        self.sender = sending.task
-        self.sendings.append((index, sending))
 
     def adopt(self, index: int, future: asyncio.Future[Any]) -> None:
         """Make `future` that of the record at `index`."""
         if isinstance(future, Delivery):
-            waiting = future.outcome
-            if waiting.outputs:
-                self.belongs_to(waiting.outputs)
-            if waiting.sender is not self.sender:
-                self.sent_by(cast("Unbatched", waiting).sending, index)
+            if outputs := future.outcome.outputs:
+                self.belongs_to(outputs)
             future.outcome, future.index = self, index
             if isinstance(future, LazyDelivery):
                 return
@@ -119,12 +97,8 @@ class Outcome(Pending):
             future.set_exception(self._error)
 
     def use(self, index: int) -> None:
-        if self._losses_by_sending:
-            at = bisect_right(self.sendings, index, key=itemgetter(0)) - 1
-            (_, sending), loss = self.sendings[at], self._losses_by_sending[at]
-            if not loss.handled:
-                sending.senders.see(sending.task, loss.error, sent_at=sending.sent_at)
-            loss.handled.add(index)
+        if self._loss is not None:
+            self._loss.handled.add(index)
 
     def succeed(
         self,
@@ -138,8 +112,6 @@ class Outcome(Pending):
         self._topic_partition = topic_partition
         self._base_offset = base_offset
         self._log_append_time_ms = log_append_time_ms
-        self.sender = _NO_SENDER  # a future must not keep its task alive
-        self.sendings.clear()
         futures, self.futures = self.futures, {}
         if log_append_time_ms < 0:
             # Keep only the timestamps, so that a future does not keep the records' bytes alive.
@@ -173,20 +145,14 @@ class Outcome(Pending):
             self._unseen = self.loop.create_future()
             self._unseen.set_exception(error)
         # The caller of `send_and_wait` gets either the error or its own cancellation.
-        awaited = {index for index, each in futures.items() if not isinstance(each, Delivery)}
-        ends = [*[first for first, _ in self.sendings], count][1:]
-        self._losses_by_sending = [
-            Loss(error, len(set(range(first, end)) - awaited))
-            for (first, _), end in zip(self.sendings, ends, strict=True)
-        ]
-        for (_, sending), loss in zip(self.sendings, self._losses_by_sending, strict=True):
-            sending.senders.lose(sending, loss)
+        awaited = sum([not isinstance(each, Delivery) for each in futures.values()])
+        loss = self._loss = Loss(error, count - awaited)
         for index in told:
             self.use(index)
-        for loss in self._losses_by_sending:
-            if loss.count:
-                for each in (losses, *[outputs.losses for outputs in self.outputs]):
-                    each.add(loss)
+        if loss.count:
+            losses.add(loss)
+        for outputs, sent_at in self.outputs.items():
+            outputs.fail(loss, sent_at=sent_at)
 
     def _has_unused_futures(self, used: int, count: int) -> bool:
         return used < count
@@ -279,7 +245,22 @@ class LazyDelivery(UnusedDelivery[_Metadata]):
         self.set_exception(exception)
 
 
-def _set_up(future: Delivery[Any]) -> None:
+def observe(future: asyncio.Future[_Metadata], on_done: Callable[[_Metadata | BaseException], None]) -> None:
+    """Pass the result or the error to `on_done`. Unlike a callback, this does not count as the program's use of the future."""
+
+    def pass_on(_: object) -> None:
+        try:
+            result = asyncio.Future.result(future)
+        except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001 - `on_done` gets it
+            on_done(error)
+        else:
+            on_done(result)
+
+    _set_up(future)
+    asyncio.Future.add_done_callback(future, pass_on)
+
+
+def _set_up(future: asyncio.Future[Any]) -> None:
     if isinstance(future, LazyDelivery):  # the program may have kept a method of the lazy future
         future.__class__ = UnusedDelivery  # type: ignore[assignment]
         asyncio.Future.__init__(future, loop=future.outcome.loop)

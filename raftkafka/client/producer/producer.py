@@ -11,8 +11,9 @@ import asyncio
 import logging
 import sys
 from asyncio.tasks import sleep
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
+from functools import partial
 from random import Random
 from threading import get_ident
 from types import TracebackType
@@ -24,17 +25,18 @@ from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.security import SecurityOptions, client_security
-from raftkafka.client.losses import WATCHING, Losses, Outputs
+from raftkafka.client.losses import Loss, Losses
+from raftkafka.client.outputs import AT_WORK, WATCHING, Outputs, outputs_here
 from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.bulk import BulkDelivery, encode_chunk, records_per_chunk
 from raftkafka.client.producer.due_times import Delay, checked_schedule, due_ms_of, with_due_time
 from raftkafka.client.producer.ending import flush_to_end
-from raftkafka.client.producer.futures import Delivery, LazyDelivery, Outcome, Pending, Unbatched
+from raftkafka.client.producer.futures import Delivery, LazyDelivery, Pending
+from raftkafka.client.producer.other_loop import wait_in_other_loop
 from raftkafka.client.producer.partitioner import Partitioner, partition_by_key
 from raftkafka.client.producer.producer_id import Identity
 from raftkafka.client.producer.routing import Routing
 from raftkafka.client.producer.sender import ANSWER_GRACE_S, Sender, SenderSettings
-from raftkafka.client.producer.senders import Senders, task_of
 from raftkafka.client.producer.settings import ACKS, check_batching, check_transactional, checked_idempotence
 from raftkafka.client.producer.topic_route import Route
 from raftkafka.client.producer.transaction import Transactional
@@ -160,7 +162,9 @@ class Producer(Transactional):
         self._targets: dict[str, str] = {}
         """The target of each schedule that `delay` or `at` has named."""
         self._losses = Losses()
-        self._senders = Senders()
+        self._outputs_here: Callable[[], tuple[Outputs, ...]] = outputs_here
+        self._awaited_outputs: dict[asyncio.Future[RecordMetadata], Mapping[Outputs, int]] = {}
+        """The calls of `send_and_wait` that a commit must wait for, with their outputs as in `Pending`."""
         self._earlier_exception: BaseException | None = None
         """What the program was handling at the start. It has nothing to do with the producer's end."""
         self._running = self._is_accepting = self._is_stopping = False
@@ -228,7 +232,7 @@ class Producer(Transactional):
         reports no losses.
 
         Raises:
-            RecordsLostError: records have failed, now or earlier, and their sender has not seen that failure. While an
+            RecordsLostError: records have failed, now or earlier, and the program has not used their futures. While an
                 exception is being handled, the error is logged and added to it as a note instead.
         """
         handled = sys.exception()
@@ -263,7 +267,6 @@ class Producer(Transactional):
         self._refuse_records()
         self._awaiting_metadata.stop()
         self._sender.stop()
-        self._senders.close()
         if self._identity is not None:
             await self._identity.stop()
         await self._routing.schedules.stop()
@@ -397,12 +400,8 @@ class Producer(Transactional):
         if delivery is None:
             record = checked_record(key, value, self._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
             delivery = self._send_slowly(topic, partition, record)
-        outcome = delivery.outcome
-        if task_of(self._loop) is not outcome.sender:
-            cast("Outcome", outcome).sent_by(self._senders.sending(task_of(self._loop)), delivery.index)
-            self._join_transaction()
-        if (outputs := _watching()) and outcome.outputs is not outputs:
-            self._count_among(outputs, outcome)
+        if ((watching := _watching()) or AT_WORK) and watching is not delivery.outcome.watching:
+            self._count_among_outputs(delivery.outcome)
         return delivery
 
     def _for_later(self, topic: str, headers: Headers, delay: Delay | None, at: datetime | None) -> tuple[str, Headers]:
@@ -425,11 +424,9 @@ class Producer(Transactional):
         self._check(topic, partition, size_bytes)
         if outputs := _watching():
             self._reserve_for(outputs, size_bytes)
-            self._join_transaction()
         else:
             self._accumulator.reserve(size_bytes)
-        loop = self._loop
-        delivery: Delivery[RecordMetadata] = LazyDelivery.of(Unbatched(loop, self._senders.sending(task_of(loop))))
+        delivery: Delivery[RecordMetadata] = LazyDelivery.of(Pending(self._loop))
         self._routing.take(topic, partition, record, size_bytes, delivery)
         return delivery
 
@@ -444,18 +441,19 @@ class Producer(Transactional):
         else:
             accumulator.reserve(size_bytes)
 
-    def _count_among(self, outputs: tuple[Outputs, ...], records: Pending) -> None:
-        """The records were sent by the reader of a consumer, whose commits must wait for them."""
-        records.belongs_to(outputs)
+    def _count_among_outputs(self, records: Pending) -> None:
+        """Consumers whose readers may have sent the records must wait for them before they commit."""
+        if outputs := self._outputs_here():
+            records.watching = outputs
+            records.belongs_to({each: each.now for each in outputs})
+            self._join(outputs)
+
+    def _join(self, outputs: tuple[Outputs, ...]) -> None:
+        transactions = self._transactions
         for each in outputs:
             each.add(self)
-
-    def _join_transaction(self) -> None:
-        """Tell the consumers of the calling handler or block that its records are in the open transaction."""
-        if self._transactions is not None:
-            for each in _watching():
-                if each.on_transaction is not None:
-                    each.on_transaction(self._transactions.outcome)
+            if transactions is not None and transactions.is_open and (tell := each.on_transaction) is not None:
+                tell(transactions.outcome)
 
     async def send_and_wait(
         self,
@@ -475,27 +473,33 @@ class Producer(Transactional):
         record = checked_record(key, value, self._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
         size_bytes = estimated_size(record[0], record[1], record[3])
         self._check_running()
-        if self._transactions is not None and self._transactions.is_open:
-            self._join_transaction()
-        route, sent_at = self._routes.get(topic), self._senders.now
+        route = self._routes.get(topic)
         future: asyncio.Future[RecordMetadata] = self._loop.create_future()
-        if route is None or size_bytes > self._record_bytes_max or not self._accumulator.reserve_now(size_bytes):
-            self._check(topic, partition, size_bytes)
-            await self._reserve_when_free(size_bytes)
-            self._routing.take(topic, partition, record, size_bytes, future)
-        else:
-            try:
-                queue = route.queue(record[0], size_bytes) if partition is None else route.lane_of(partition)
-            except BaseException:
-                self._accumulator.release(size_bytes)
-                raise
-            if self._accumulator.append(queue, record, size_bytes, future):
-                self._sender.wake_awaited(queue)
+        if _watching() or AT_WORK:
+            outputs = self._outputs_here()
+            self._awaited_outputs[future] = {each: each.now for each in outputs}
+            self._join(outputs)
         try:
+            if route is None or size_bytes > self._record_bytes_max or not self._accumulator.reserve_now(size_bytes):
+                self._check(topic, partition, size_bytes)
+                await self._reserve_when_free(size_bytes)
+                self._routing.take(topic, partition, record, size_bytes, future)
+            else:
+                try:
+                    queue = route.queue(record[0], size_bytes) if partition is None else route.lane_of(partition)
+                except BaseException:
+                    self._accumulator.release(size_bytes)
+                    raise
+                if self._accumulator.append(queue, record, size_bytes, future):
+                    self._sender.wake_awaited(queue)
             return await future
         except ApiError as error:
-            self._senders.see(task_of(self._loop), error, sent_at=sent_at)
+            for each, sent_at in self._awaited_outputs.get(future, {}).items() if self._transactions is None else ():
+                each.fail(Loss(error, 0), sent_at=sent_at)  # the caller sees it, but its input may be done already
             raise
+        finally:
+            if self._awaited_outputs.pop(future, None):
+                future.cancel()  # it is still pending if the record was not accepted
 
     async def send_batch(
         self, topic: str, values: Sequence[bytes], *, partition: int | None = None, timestamp_ms: int | None = None
@@ -527,9 +531,7 @@ class Producer(Transactional):
             self._router.track((topic,))
             queue = accumulator.queue(TopicPartition(topic, partition))
         bulk = BulkDelivery(queue.topic_partition, len(values), None if self._transactions else self._losses)
-        bulk.sent_by(self._senders.sending(task_of(self._loop)), 0)
-        self._count_among(_watching(), bulk)
-        self._join_transaction()
+        self._count_among_outputs(bulk)
         step = records_per_chunk(len(values), total_bytes, self._batch_size)
         for first in range(0, len(values), step):
             for encoded, count in encode_chunk(
@@ -564,13 +566,19 @@ class Producer(Transactional):
     def _is_running(self) -> bool:
         return self._running
 
+    @property
+    def _is_transactional(self) -> bool:
+        return self._transactions is not None
+
     async def _flush_outputs(self, outputs: Outputs) -> None:
         if asyncio.get_running_loop() is not self._loop:
-            # A handler in a thread has a producer in an event loop of its own, and must stop it itself.
+            flush = partial(self._flush_outputs, outputs)
+            await wait_in_other_loop(self._loop, flush, is_needed=lambda: self._accumulator.used_bytes > 0)
             return
+        awaited = [future for future, owners in self._awaited_outputs.items() if outputs in owners]
         if self._awaiting_metadata.has_any_of(outputs):
             await self._awaiting_metadata.empty.wait()
-        await self._sender.flush(outputs)
+        await self._sender.flush(outputs, awaited)
 
     async def partitions_for(self, topic: str) -> int:
         """Return the topic's partition count, waiting up to `max_block_ms` for its metadata or creation.

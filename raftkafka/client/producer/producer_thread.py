@@ -15,7 +15,7 @@ import threading
 import time
 from asyncio.tasks import sleep
 from collections import deque
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Mapping
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from contextvars import Context
@@ -23,13 +23,13 @@ from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
-from raftkafka.client.losses import Outputs
+from raftkafka.client.outputs import AT_WORK, WATCHING, Outputs, outputs_here
 from raftkafka.client.producer.due_times import Delay
-from raftkafka.client.producer.futures import Delivery, Outcome, Pending, Unbatched
-from raftkafka.client.producer.log_relay import LogRelay, Subject
+from raftkafka.client.producer.futures import Delivery, Outcome, Pending
+from raftkafka.client.producer.log_relay import HANDLED_LINE, LogRelay, Subject
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.producer.receipt import Receipt
-from raftkafka.client.producer.thread_losses import SendingThread, ThreadLosses, kind_of
+from raftkafka.client.producer.thread_losses import SendingThread, ThreadLosses
 from raftkafka.client.types import BufferFullError, Headers, NotRunningError, RecordMetadata, WrongThreadError
 from raftkafka.client.validation import checked_record
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -43,6 +43,7 @@ _log = logging.getLogger("raftkafka.client")
 ROOM_POLL_S: Final = 0.002
 PAUSE_WITHIN_S: Final = 2.0
 _ITSELF: Final = Subject.ITSELF
+_NO_OUTPUTS: Final[Mapping[Outputs, int]] = {}
 
 Given = tuple[bytes | None, bytes | None, int | None, Headers, Delay | None, datetime | None]
 """The key, value, timestamp, headers, `delay` and `at` of a record, not yet checked."""
@@ -75,9 +76,11 @@ class _Record(NamedTuple):
     fields: RecordFields
     size_bytes: int
     receipt: Receipt
-    outputs: tuple[Outputs, ...]
+    outputs: Mapping[Outputs, int]
+    """Each with its time at the send."""
+    has_reader: bool
+    """Whether the context of the send has named the `outputs`."""
     sender: SendingThread
-    sent_at: int
     subject: Subject
     """The subject of the lines that are logged while the record is resolved."""
 
@@ -86,9 +89,15 @@ class ProducerThread:
     """It runs from its creation until `stop` or `stop_soon`, and then calls `on_end`."""
 
     def __init__(
-        self, new_producer: Callable[[], Producer], losses: ThreadLosses, *, on_end: Callable[[ProducerThread], None]
+        self,
+        new_producer: Callable[[], Producer],
+        losses: ThreadLosses,
+        *,
+        on_end: Callable[[ProducerThread], None],
+        waits_at_send: bool,
     ) -> None:
         self.losses = losses
+        self.waits_at_send = waits_at_send
         self.log_relay = relay = LogRelay(source=losses)
         with relay.dropping():  # a handler would come back for a thread that does not exist yet
             self._producer = producer = new_producer()
@@ -99,6 +108,7 @@ class ProducerThread:
         self._on_end = on_end
         self._memory_max_bytes = producer._buffer_memory
         producer._buffer_memory *= 1_000  # the limit applies here, where a caller can wait
+        producer._outputs_here = tuple  # `send` notes them here, in the thread of the caller
         self._sending = threading.RLock()
         """It orders the callers. The producer's thread must not wait for it: a signal handler may flush while it is held."""
         self._accepted_bytes = self._settled_bytes = self._resolved_bytes = 0
@@ -123,7 +133,6 @@ class ProducerThread:
         topic: str,
         partition: int | None,
         given: Given,
-        outputs: tuple[Outputs, ...],
         *,
         subject: Subject,
         timeout_s: float | None,
@@ -136,11 +145,15 @@ class ProducerThread:
         fields = checked_record(key, value, producer._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
         size_bytes = estimated_size(fields[0], fields[1], fields[3])
         producer._check_record(topic, partition, size_bytes)
-        losses = self.losses
+        outputs, has_reader = _NO_OUTPUTS, False
+        # A record that carries a producer's log line is no output: its failure would cause further ones.
+        if ((watching := WATCHING.get()) or AT_WORK) and subject is Subject.RECORD:
+            owners = outputs_here()
+            outputs, has_reader = {each: each.now for each in owners}, owners is watching
         receipt = Receipt()
         # The constructor of a named tuple is a Python function.
         record = tuple.__new__(
-            _Record, (topic, partition, fields, size_bytes, receipt, outputs, losses.sender(), losses.now, subject)
+            _Record, (topic, partition, fields, size_bytes, receipt, outputs, has_reader, self.losses.sender(), subject)
         )
         if not self._accept(record):
             self._wait_to_accept(record, timeout_s)
@@ -218,6 +231,12 @@ class ProducerThread:
                 self._loop.call_soon_threadsafe(wait)
                 is_paused.wait(PAUSE_WITHIN_S)
 
+    def wait_for(self, receipt: Future[RecordMetadata]) -> None:
+        """Raise the record's failure. A callback cannot wait, and neither can a handler of a producer's line."""
+        if threading.current_thread() is not self._thread and HANDLED_LINE.get() is None:
+            self._submit(partial(self._flush, is_orderly=True))  # the record must not linger
+            receipt.result()
+
     def check_caller(self) -> None:
         if threading.current_thread() is self._thread:
             raise WrongThreadError("a callback of a record runs in the producer's thread, so it cannot wait for it")
@@ -248,6 +267,10 @@ class ProducerThread:
     @property
     def _is_running(self) -> bool:
         return self._thread.is_alive()
+
+    @property
+    def _is_transactional(self) -> bool:
+        return False
 
     async def _flush_outputs(self, outputs: Outputs) -> None:
         await asyncio.wrap_future(self._submit(partial(self._flush, is_orderly=True)))
@@ -289,7 +312,7 @@ class ProducerThread:
                 continue
             if (batch := batches.get(sent.outcome)) is not None:
                 batch.append((record, sent))
-            elif isinstance(sent.outcome, Unbatched):
+            elif not isinstance(sent.outcome, Outcome):
                 sent.add_done_callback(partial(self._sent_one, record))
             else:
                 batch = batches[sent.outcome] = [(record, sent)]
@@ -327,11 +350,11 @@ class ProducerThread:
         self._resolved_bytes += record.size_bytes
 
     def _fail(self, record: _Record, error: Exception) -> None:
-        loss = self.losses.loss_for(error, record.sender, record.outputs, sent_at=record.sent_at)
+        loss = self.losses.loss_for(error, record.sender, record.outputs, is_owed=not record.has_reader)
         if record.receipt.fail(loss) and loss.count == 1:
             # The limit also ends a cycle through a QueueHandler, behind which a line is not recognized as ours.
             text = f"records for topic {record.topic!r} were not acknowledged: {error}"
-            key = record.topic, kind_of(error)
+            key = record.topic, error.code.name if isinstance(error, ApiError) else type(error).__name__
             self._warnings.write(logging.WARNING, text, now=self._loop.time(), key=key)
 
     async def _flush(self, *, is_orderly: bool) -> None:

@@ -25,14 +25,15 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections.abc import Collection
 from functools import partial
 from random import Random
-from typing import Final
+from typing import Any, Final
 
 from raftkafka.client.connection.awaited_answers import OVERDUE_AFTER_S, AwaitedAnswers
 from raftkafka.client.connection.pool import Channel
 from raftkafka.client.connection.router import Router
-from raftkafka.client.losses import Outputs
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.batch import Delivered, Failed, Flight, PartitionQueue, ProducerBatch
 from raftkafka.client.producer.expiry import Deadlines
@@ -158,14 +159,14 @@ class Sender:
         self._stopped = False
         router.on_update.append(self._on_update)
 
-    async def flush(self, outputs: Outputs | None = None) -> None:
+    async def flush(self, outputs: Outputs | None = None, awaited: Collection[asyncio.Future[Any]] = ()) -> None:
         """Send everything that was added before, without lingering, and wait until it is acknowledged or failed.
 
-        With `outputs`, wait only for the records that belong to them.
+        With `outputs`, wait only for the records that belong to them, and for the `awaited` futures.
         """
         self._flushing += 1
         try:
-            incomplete = self._accumulator.incomplete(outputs)
+            incomplete = [*self._accumulator.incomplete(outputs), *awaited]
             if incomplete:
                 self._wake_all()
                 await asyncio.wait(incomplete)

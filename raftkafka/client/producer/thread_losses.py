@@ -10,17 +10,12 @@ could find held. At worst, two threads report the same loss.
 from __future__ import annotations
 
 import threading
-from collections import defaultdict
+from collections.abc import Mapping
 from weakref import ref
 
 from raftkafka.client import losses
-from raftkafka.client.losses import Loss, Losses, Outputs
-from raftkafka.model.errors import ApiError
-
-
-def kind_of(error: Exception) -> str:
-    """Records have failed in the same way if their errors are of the same kind."""
-    return error.code.name if isinstance(error, ApiError) else type(error).__name__
+from raftkafka.client.losses import Loss, Losses
+from raftkafka.client.outputs import Outputs
 
 
 class _Presence:
@@ -41,23 +36,20 @@ class SendingThread:
 
 
 class _ThreadLoss(Loss):
-    """Records of one thread. `is_owed`: the loss was raised in another thread, and not yet in its own."""
+    """Records of one thread. `is_owed`: its own thread must hear of the loss, even if another has."""
 
-    __slots__ = ("failed_at", "is_owed", "sender", "sent_at")
+    __slots__ = ("is_owed", "sender")
 
-    def __init__(self, error: Exception, sender: SendingThread, *, sent_at: int, failed_at: int) -> None:
+    def __init__(self, error: Exception, sender: SendingThread) -> None:
         super().__init__(error, 0)
         self.sender = sender
-        self.sent_at = sent_at
-        self.failed_at = failed_at
         self.is_owed = False
 
 
 class ThreadLosses:
-    """The losses of one `BlockingProducer` in one process. `now` is a logical clock, which advances at each loss."""
+    """The losses of one `BlockingProducer` in one process."""
 
     def __init__(self) -> None:
-        self.now = 0
         self._local = threading.local()
         self._losses: list[_ThreadLoss] = []
         self._shorten_at = 2 * losses.LOSSES_MAX
@@ -85,7 +77,6 @@ class ThreadLosses:
 
     def take_for_end(self) -> Losses:
         """All losses that have not been reported."""
-        self._mark_known()
         return self._take(of_all=True)
 
     def _take(self, *, of_all: bool) -> Losses:
@@ -96,25 +87,8 @@ class ThreadLosses:
             if is_due and loss.count:
                 loss.is_owed = not is_own
                 loss.is_raised = True
-                copy = Loss(loss.error, loss.count)
-                copy.is_known = loss.is_known
-                taken.add(copy)
+                taken.add(Loss(loss.error, loss.count))
         return taken
-
-    def _mark_known(self) -> None:
-        """A failure that was seen through a future also counts for other records of the same thread, as in `senders`:
-        for those that were in flight at the same time, and have failed in the same way.
-        """
-        alike: dict[object, list[_ThreadLoss]] = defaultdict(list)
-        for loss in self._losses:
-            alike[loss.sender, kind_of(loss.error)].append(loss)
-        for group in alike.values():
-            seen = [each for each in group if each.handled]
-            for loss in group:
-                if loss.count and not loss.is_known:
-                    loss.is_known = any(
-                        loss.sent_at < each.failed_at and each.sent_at < loss.failed_at for each in seen
-                    )
 
     # In the producer's thread
 
@@ -122,35 +96,36 @@ class ThreadLosses:
         """The producer's thread cannot flush. So the records that its callbacks send count as those of an ended thread."""
         self._local.sender = SendingThread(_Presence())
 
-    def loss_for(self, error: Exception, sender: SendingThread, outputs: tuple[Outputs, ...], *, sent_at: int) -> Loss:
-        """The loss to which a failed record must be added."""
+    def loss_for(
+        self, error: Exception, sender: SendingThread, outputs: Mapping[Outputs, int], *, is_owed: bool = False
+    ) -> Loss:
+        """The loss to which a failed record must be added. `is_owed`: `outputs` may have nothing to do with the sender."""
         if error is not self._last_error:
             self._last_error, self._growing = error, {}
-        loss = self._growing.get((sender, outputs))
-        if loss is None or loss.is_raised or sent_at >= loss.failed_at:
+        key = sender, tuple(outputs)
+        loss = self._growing.get(key)
+        if loss is None or loss.is_raised:
             if len(self._losses) >= self._shorten_at:
                 self._shorten()
-            self.now += 1
-            loss = self._growing[sender, outputs] = _ThreadLoss(error, sender, sent_at=sent_at, failed_at=self.now)
+            loss = self._growing[key] = _ThreadLoss(error, sender)
+            loss.is_owed = is_owed
             self._losses.append(loss)
-            for each in outputs:
-                each.losses.add(loss)
+            for each, sent_at in outputs.items():
+                each.fail(loss, sent_at=sent_at)
         return loss
 
     def _shorten(self) -> None:
         """Keep only sums of the old losses: a few for each living thread, and for all ended threads together."""
-        self._mark_known()
         old, recent = self._losses[: -losses.LOSSES_MAX], self._losses[-losses.LOSSES_MAX :]
-        sums: dict[tuple[SendingThread | None, bool, bool], _ThreadLoss] = {}
+        sums: dict[tuple[SendingThread | None, bool], _ThreadLoss] = {}
         for loss in old:
             living = None if loss.sender.has_ended else loss.sender
-            is_raised, is_known = loss.is_raised, loss.is_known
+            is_raised = loss.is_raised
             if not loss.count or (is_raised and not (living and loss.is_owed)):
                 continue
-            if (total := sums.get((living, is_raised, is_known))) is None:
-                total = sums[living, is_raised, is_known] = _ThreadLoss(loss.error, loss.sender, sent_at=0, failed_at=0)
+            if (total := sums.get((living, is_raised))) is None:
+                total = sums[living, is_raised] = _ThreadLoss(loss.error, loss.sender)
                 total.is_raised = total.is_owed = is_raised
-                total.is_known = is_known
             total.total += loss.count
         self._losses, self._growing = [*sums.values(), *recent], {}
         self._shorten_at = len(self._losses) + losses.LOSSES_MAX

@@ -114,7 +114,8 @@ class Transaction:
     async def send_positions(self, consumer: Consumer) -> None:
         """Call `send_offsets` with the consumer's positions, as `Consumer.commit` chooses them.
 
-        In a handler of `run` or a `batch` block, they include its own records.
+        In a handler of `run` or a `batch` block, they include its own records. After an abort there, they do so only
+        if this transaction has sent records again.
         """
         await _send_offsets(self._producer._needed(), None, consumer)
 

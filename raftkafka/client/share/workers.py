@@ -18,7 +18,7 @@ from typing import Final, cast
 
 from raftkafka.client.connection.router import Router
 from raftkafka.client.handlers import HandlerThreads, complete, in_own_context, is_async
-from raftkafka.client.losses import Outputs
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.retry_later import RetryLater
 from raftkafka.client.share.errors import AcknowledgementFailure
 from raftkafka.client.share.failure_log import FailureLog
@@ -212,6 +212,7 @@ class Workers:
                 now = time()
                 continue
             kind, failure = _RELEASE, None
+            outputs.begin_work()
             try:
                 while True:
                     try:
@@ -222,6 +223,7 @@ class Workers:
                     if outputs.has_any:
                         await _confirm(outputs)
                         outputs = _new_outputs(outputs)
+                        outputs.begin_work()
                     if (now := time()) > self._slice_ends_s or not jobs.accept_and_take(job, now):
                         break
                     wake()
@@ -242,6 +244,7 @@ class Workers:
                 kind, failure = self._failed(job, error)
                 self._exit(error)
             finally:
+                outputs.end_work()
                 now = time()
                 if job not in self._strays:
                     jobs.finish(job, kind, now, failure)

@@ -118,10 +118,6 @@ EXCUSES: Final[Excuses] = {
         "an added setting blocked every later change of its file; it now moves into cluster.json, and the file gets both",
     ),
     "tests/unit/cli/test_unanswered.py": (Kind.INTERNALS, "its scaffolding imports from a test of internals"),
-    "tests/unit/client/producer/test_ending.py::test_a_record_that_is_awaited_does_not_excuse_its_neighbor": (
-        Kind.CORRECTED,
-        "a failure that the sending task has seen is logged, and not raised again",
-    ),
     "tests/unit/client/share/test_jobs.py::test_a_poll_gives_back_what_the_application_does_not_get[True]": _MODEL_NODE,
     "tests/unit/client/share/test_jobs.py::test_a_thread_of_an_earlier_run_delays_a_suspect_only_for_its_hold_time": _MODEL_NODE,
     "tests/unit/client/share/test_jobs.py::test_at_an_older_node_a_surplus_waits_because_a_release_costs_an_attempt": _MODEL_NODE,

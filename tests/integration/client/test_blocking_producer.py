@@ -148,17 +148,12 @@ def test_the_losses_of_a_pool_reach_the_main_thread_and_their_own(running, topic
             pool.submit(producer.flush).result()
 
 
-def test_the_end_only_logs_a_failure_that_was_seen(running, topic, caplog):
-    def choose(key, count) -> int:
-        all_are_sent.wait(60)  # only records that are in flight together share a failure
-        return int(key)
-
-    all_are_sent = threading.Event()
-    with BlockingProducer(running.bootstrap, partitioner=choose, max_block_ms=500) as producer:
-        futures = [producer.send(topic, bytes(20_000), key=b"%d" % each) for each in range(3)]
-        all_are_sent.set()
-        assert futures[0].exception()
-    assert "2 records were not acknowledged" in caplog.text
+def test_the_end_raises_the_failures_beside_one_that_was_seen(running, topic):
+    producer = BlockingProducer(running.bootstrap)
+    futures = [producer.send(topic, bytes(20_000), partition=each) for each in range(3)]
+    assert futures[0].exception()
+    with pytest.raises(RecordsLostError, match="2 records"):
+        producer.stop()
 
 
 def test_stop_raises_in_an_except_block_that_has_created_the_producer(running, topic):
@@ -417,6 +412,38 @@ def test_the_processes_of_a_pool_flush_although_they_skip_atexit(running, topic)
     """
     assert run(running, topic, program).returncode == 0
     assert values(running, topic) == [b"0", b"1", b"2", b"3", b"4"]
+
+
+@pytest.mark.parametrize("method", ["fork", "spawn"])
+def test_a_pool_that_kills_its_processes_loses_no_record_and_raises_a_failure(running, topic, tmp_path, method):
+    program = f"""
+        import multiprocessing
+        from raftkafka.client import BlockingProducer
+        producer = BlockingProducer({running.bootstrap!r}, linger_ms=60_000)
+        def send(value):
+            producer.send({topic!r}, value)
+        if __name__ == "__main__":
+            with multiprocessing.get_context({method!r}).Pool(2) as pool:
+                pool.map(send, [b"x"] * 50)
+                pool.map(send, [bytes(20_000)])
+    """
+    (tmp_path / "program.py").write_text(textwrap.dedent(program))
+    done = subprocess.run([sys.executable, tmp_path / "program.py"], capture_output=True, text=True, check=False)
+    assert (done.returncode, "MESSAGE_TOO_LARGE" in done.stderr) == (1, True)
+    assert values(running, topic) == [b"x"] * 50
+
+
+@pytest.mark.parametrize(("size", "status", "code", "stored"), [(1, 0, 0, 1), (20_000, 0, 1, 0), (1, 3, 3, 0)])
+def test_a_child_that_skips_the_exit_claims_success_only_with_its_records(running, topic, size, status, code, stored):
+    program = f"""
+        if not os.fork():
+            producer.send(TOPIC, bytes({size}))
+            os._exit({status})
+        sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
+    """
+    done = run(running, topic, program)
+    assert (done.returncode, len(values(running, topic))) == (code, stored)
+    assert ("RecordsLostError" in done.stderr) == (code == 1)
 
 
 def test_an_asyncio_producer_refuses_a_forked_child(running, topic):

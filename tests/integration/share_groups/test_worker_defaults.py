@@ -312,24 +312,27 @@ async def test_other_calls_from_a_thread_are_refused_and_change_nothing(queue):
     assert await queue.states() == [("accepted", 1)]
 
 
-@pytest.mark.parametrize("is_plain", [False, True])
-async def test_a_job_is_done_only_when_what_it_has_sent_is_acknowledged(queue, is_plain):
+@pytest.mark.parametrize("sends_in", ["the loop", "a plain handler", "an executor"])
+async def test_a_job_is_done_only_when_what_it_has_sent_is_acknowledged(queue, sends_in):
     await queue.cluster.create_topic("results", configs={"max.message.bytes": "1000"})
     await queue.put(1)
     settings = {"bootstrap_servers": queue.cluster.bootstrap, "linger_ms": 60_000}
     blocking = BlockingProducer(**settings)
 
     def forward(record):
-        sent.append(
-            (blocking if is_plain else producer).send("results", bytes(2000 if record.delivery_count == 1 else 1))
-        )
+        sender = producer if sends_in == "the loop" else blocking
+        sent.append(sender.send("results", bytes(2000 if record.delivery_count == 1 else 1)))
 
     async def forward_in_loop(record):
         forward(record)
 
+    async def forward_in_executor(record):
+        await asyncio.get_running_loop().run_in_executor(None, forward, record)
+
     sent = []
-    async with Producer(**settings) as producer, queue.worker(forward if is_plain else forward_in_loop):
+    handlers = {"the loop": forward_in_loop, "a plain handler": forward, "an executor": forward_in_executor}
+    async with Producer(**settings) as producer, queue.worker(handlers[sends_in]):
         await queue.consumed()
         assert (await queue.states(), len(await queue.cluster.records("results"))) == ([("accepted", 2)], 1)
-    await asyncio.to_thread(blocking.stop)
     assert sent[0].exception()
+    await asyncio.to_thread(blocking.stop)

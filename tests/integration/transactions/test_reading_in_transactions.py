@@ -1,9 +1,11 @@
-"""Transactions together with `poll`, `run` and `batch`: each input has exactly one committed output."""
+"""Transactions together with each way to read: each input has exactly one committed output."""
 
 from __future__ import annotations
 
 import asyncio
 from contextlib import AsyncExitStack, nullcontext, suppress
+from contextvars import Context
+from functools import partial
 
 import pytest
 
@@ -149,30 +151,122 @@ async def test_the_abort_of_a_transaction_around_run_has_its_records_read_again(
     await assert_billed_once(cluster)
 
 
-async def test_an_abort_that_the_block_catches_skips_its_records(cluster, consumer, producer):
+@pytest.fixture(params=["run", "batch", "async for", "poll"])
+def read(request, consumer):
+    """`await read(handle)` passes lists of orders to `handle`, until the last order is done."""
+
+    async def is_over() -> bool:
+        return (await consumer.committed([FIRST]))[FIRST] is not None and await consumer.position(FIRST) == len(ORDERS)
+
+    async def handle_and_drain(handle, order) -> None:
+        await handle([order])
+        if order.value == ORDERS[-1]:
+            consumer.drain()
+
+    async def read(handle) -> None:
+        if request.param == "run":
+            await consumer.run(partial(handle_and_drain, handle))
+        elif request.param == "async for":
+            async for order in consumer:
+                await handle([order])
+                if order.value == ORDERS[-1]:
+                    break
+        while request.param in ("batch", "poll") and not await is_over():
+            if request.param == "poll":
+                await handle((await consumer.poll(30_000))[FIRST])
+                continue
+            async with consumer.batch(30_000) as orders:
+                await handle(orders)
+
+    return read
+
+
+@pytest.mark.parametrize("then", ["goes on", "commits", "commits offsets", "sends only positions", "repeats"])
+async def test_an_abort_that_the_receiver_catches_skips_nothing(cluster, consumer, producer, read, then):
+    async def handle(orders) -> None:
+        try:
+            async with producer.transaction() as transaction:
+                for order in orders:
+                    producer.send("bills", order.value)
+                await transaction.send_positions(consumer)
+                if failures:
+                    raise failures.pop()
+        except KeyError:
+            if then == "repeats":
+                await bill(producer, consumer, orders)
+        else:
+            return
+        if then == "sends only positions":
+            await bill(producer, consumer, [])
+        elif "commits" in then:
+            await consumer.commit({FIRST: orders[-1].offset + 1} if "offsets" in then else None)
+
+    failures = [KeyError()]
+    await read(handle)
+    await assert_billed_once(cluster)
+
+
+async def test_a_seek_skips_the_records_of_an_aborted_transaction(consumer, producer):
     async with consumer.batch(30_000), producer.transaction() as transaction:
         producer.send("bills", b"dropped")
         await transaction.abort()
+        consumer.seek(FIRST, 3)
     assert await consumer.position(FIRST) == 3
 
 
-@pytest.mark.parametrize(("error", "offset"), [(KeyError(), 3), (None, 6)])
-async def test_only_the_commit_of_a_good_end_passes_the_records_of_an_open_transaction(
-    cluster, producer, error, offset
-):
+@pytest.mark.parametrize("commit", ["at the end", "of positions", "of offsets"])
+@pytest.mark.parametrize("is_committed", [False, True])
+async def test_no_commit_passes_the_records_of_an_open_transaction(cluster, producer, commit, is_committed):
     async def copy_three() -> None:
         async with consumer.batch(30_000, 3) as orders:
             for order in orders:
                 producer.send("bills", order.value)
 
-    async with Consumer(cluster.bootstrap, group_id="billing", auto_offset_reset="earliest") as consumer:
+    settings = {"auto_offset_reset": "earliest", "enable_auto_commit": commit == "at the end"}
+    async with Consumer(cluster.bootstrap, group_id="billing", **settings) as consumer:
         consumer.subscribe(["orders"])
         async with producer.transaction():
             await copy_three()
+        await consumer.commit()
         await producer.begin_transaction()
         await copy_three()
-        await consumer.__aexit__(error and type(error), error, None)
-    assert (await cluster.committed("billing"))[FIRST] == offset
+        if commit != "at the end":
+            await consumer.commit({FIRST: 6} if commit == "of offsets" else None)
+        assert (await cluster.committed("billing"))[FIRST] == 3
+        if is_committed:
+            await producer.commit_transaction()
+    assert (await cluster.committed("billing"))[FIRST] == (6 if is_committed else 3)
+
+
+async def test_the_abort_of_another_threads_transaction_has_the_records_read_again(cluster, consumer):
+    async def bill_and_abort() -> None:
+        async with Producer(cluster.bootstrap, transactional_id="thread") as own, own.transaction() as transaction:
+            await own.send_and_wait("bills", b"dropped")
+            await transaction.abort()
+
+    async with consumer.batch(30_000):
+        await asyncio.get_running_loop().run_in_executor(None, asyncio.run, bill_and_abort())
+        await consumer.commit()
+    assert (await consumer.position(FIRST), (await cluster.committed("billing"))[FIRST]) == (0, 0)
+
+
+async def test_an_unrelated_transaction_of_the_same_loop_repeats_no_output(cluster, consumer, producer):
+    async def serve_a_request() -> None:
+        async with Producer(cluster.bootstrap, transactional_id="web") as own, own.transaction() as transaction:
+            own.send("bills", b"dropped")
+            has_sent.set()
+            await is_billed.wait()
+            await transaction.abort()
+
+    has_sent, is_billed = asyncio.Event(), asyncio.Event()
+    async with consumer.batch(30_000) as orders:
+        serving = asyncio.create_task(serve_a_request(), context=Context())
+        await has_sent.wait()
+        await bill(producer, consumer, orders)
+        is_billed.set()
+        await serving
+    await bill_the_rest(producer, consumer)
+    await assert_billed_once(cluster)
 
 
 async def test_the_transaction_of_a_handler_leaves_the_partition_of_another_handler_alone(cluster, consumer):

@@ -1,15 +1,13 @@
-"""Each failed record reaches the program once, and holds back commits until the program has read on."""
+"""Each failed record reaches the program once."""
 
 from __future__ import annotations
 
 import asyncio
-import contextvars
 
 import pytest
 
 from raftkafka.client import ApiError, ErrorCode, RecordsLostError, losses
-from raftkafka.client.losses import WATCHING, Loss, Losses, Outputs
-from tests.unit.client.virtual_time import in_virtual_time
+from raftkafka.client.losses import Loss, Losses
 
 REFUSAL = ApiError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, "no right")
 
@@ -43,12 +41,11 @@ def test_the_error_counts_the_unhandled_records_and_names_their_first_cause():
             assert (error.code, error.__cause__, error.message, error.count) == (code, cause, text, int(text[0]))
 
 
-def test_a_loss_is_reported_once_and_stands_until_it_is_forgotten():
+def test_a_loss_is_reported_once_and_still_stands():
     known = losses_of(loss(1))
     assert (known.report().count, known.report(), known.error().count) == (1, None, 1)
     known.add(loss(2))
-    known.forget_raised()
-    assert (known.error().count, known.report().count) == (2, 2)
+    assert (known.error().count, known.report().count) == (3, 2)
 
 
 def test_old_losses_become_one_sum_without_those_that_the_program_knows(monkeypatch):
@@ -74,49 +71,10 @@ def test_a_loss_is_a_note_on_the_exception_that_ends_the_program(kind, caplog):
     assert [each.levelname for each in caplog.records] == ["ERROR"]
 
 
-def test_a_good_end_logs_the_known_losses_and_raises_the_others_once(caplog, monkeypatch):
+def test_a_good_end_raises_every_unseen_loss_once(caplog, monkeypatch):
     monkeypatch.setattr(losses, "LOSSES_MAX", 2)
-    seen = loss(2)
-    seen.is_known = True
-    known = losses_of(seen, loss(1), loss(4), loss(8), loss(16))
-    with pytest.raises(RecordsLostError, match="29 records"):
+    known = losses_of(loss(2, handled=1), loss(2), loss(4), loss(8), loss(16))
+    with pytest.raises(RecordsLostError, match="31 records"):
         known.raise_at_end(None)
     known.raise_at_end(None)
-    assert [(each.levelname, "2 records" in each.message) for each in caplog.records] == [("ERROR", True)]
-
-
-def test_a_context_belongs_once_to_each_open_reader():
-    def watched():
-        closed, first, second = Outputs(), Outputs(), Outputs()
-        closed.watch_this_context()
-        closed.close()
-        for each in (first, second, first):
-            each.watch_this_context()
-        assert WATCHING.get() == (first, second)
-
-    contextvars.Context().run(watched)
-
-
-class Sender:
-    def __init__(self):
-        self._is_running, self.flushes = True, 0
-
-    async def _flush_outputs(self, outputs):
-        self.flushes += 1
-
-
-@in_virtual_time
-async def test_a_commit_waits_for_each_running_producer_of_an_open_reader():
-    outputs, senders = Outputs(), [Sender() for _ in range(3)]
-    outputs.add(senders[0])
-    outputs.add(senders[1])
-    senders[0]._is_running = False
-    outputs.add(senders[2])
-    await outputs.confirm()
-    assert ([each.flushes for each in senders], outputs.has_any) == ([0, 1, 1], True)
-    outputs.losses.add(loss(1))
-    with pytest.raises(RecordsLostError):
-        await outputs.confirm()
-    outputs.close()
-    outputs.add(senders[1])
-    assert not outputs.has_any
+    assert not caplog.records

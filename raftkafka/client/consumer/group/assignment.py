@@ -35,7 +35,7 @@ from raftkafka.client.consumer.group.settings import GroupSettings
 from raftkafka.client.consumer.group.stand_in import Post, StandIn, has_sockets
 from raftkafka.client.consumer.group.start_offsets import Starts
 from raftkafka.client.consumer.group.topics import Interest
-from raftkafka.client.losses import Outputs
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.types import TopicPartition
 from raftkafka.group.consumer_protocol import Subscription, decode_assignment, encode_subscription
 from raftkafka.model.api.group_members import JoinGroupProtocol
@@ -54,7 +54,7 @@ class Participation:
         settings: GroupSettings,
         random: Random,
         outputs: Outputs,
-        of_caller: Callable[[], Collection[PartitionFetch]],
+        of_handler: Callable[[], Collection[PartitionFetch]],
         client_rack: str = "",
         may_block: bool = False,
     ) -> None:
@@ -94,7 +94,7 @@ class Participation:
             fetcher=fetcher,
             outputs=outputs,
             on_work=self._call,
-            of_caller=of_caller,
+            of_handler=of_handler,
         )
         self._starts = Starts(fetcher=fetcher, commits=self.commits, timeout_s=settings.api_timeout_s)
         fetcher.resets.on_recreated = self._start_again
@@ -157,7 +157,7 @@ class Participation:
             except BaseException:
                 self.attention = True  # the next poll resumes the interrupted work
                 raise
-            self.attention = self.attention or bool(self.committer.postponed)  # its handler is still at work
+            self.attention = self.attention or bool(self.committer.postponed)  # its records are not done yet
 
     async def _step(self) -> None:
         membership = self._membership
@@ -169,7 +169,7 @@ class Participation:
         if membership.fatal is not None:
             raise membership.fatal
         if self._auto.due:
-            self._auto.in_background(self.committer.finished(None if self._may_commit() else ()))
+            self._auto.in_background(self.committer.done(None if self._may_commit() else ()))
         if isinstance(self._heartbeats, ConsumerHeartbeats):
             await self._follow(self._heartbeats)
             return
@@ -290,7 +290,7 @@ class Participation:
             await self.release(partitions)
         if not lost:
             await self.committer.commit_postponed()
-            await self._auto.now(self.committer.finished(partitions))
+            await self._auto.now(self.committer.done(partitions))
         self.committer.postponed.remove(partitions)
         listener = self._listener
         try:
@@ -340,7 +340,7 @@ class Participation:
         lost = self._membership.lost or self._membership.fatal is not None
         if not lost:
             await self.committer.commit_postponed(commit_limit_s)
-            await self._auto.now(self.committer.finished(), commit_limit_s)
+            await self._auto.now(self.committer.done(), commit_limit_s)
         self.committer.postponed.clear()
         try:
             if self._held:

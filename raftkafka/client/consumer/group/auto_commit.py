@@ -1,6 +1,6 @@
 """Commits offsets every `auto_commit_interval_ms` and before partitions are revoked. Layer 3.
 
-It is given only the positions of finished records, so delivery is at least once.
+It is given only the positions of done records, so delivery is at least once.
 """
 
 from __future__ import annotations
@@ -51,6 +51,7 @@ class AutoCommit:
         self.arm()
         if self._task is None or self._task.done():
             positions.leave_out(self._known)
+            positions.accepts_seen_failures = False  # the program runs meanwhile
             if positions.choices:
                 self._task = self._loop.create_task(self._commit(positions, self._settings.api_timeout_s))
 

@@ -14,8 +14,8 @@ from raftkafka.client.consumer.group.coordinator import LATER, Coordinator
 from raftkafka.client.consumer.group.errors import CommitFailedError, RebalanceInProgressError
 from raftkafka.client.consumer.group.member import OUT, Identity, Membership
 from raftkafka.client.consumer.group.pending_commit import PendingCommit
-from raftkafka.client.losses import Outputs
 from raftkafka.client.offsets import ROWS_MAX
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.types import OffsetAndMetadata, TopicPartition, TransactionalWriter
 from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.api.transactions import TxnOffsetCommit, TxnOffsetCommitResponse
@@ -44,7 +44,7 @@ class Commits:
         """Commit offsets; return once they are as durable as records written with acks=all. False if none were sent.
 
         With `writer`, they take effect when its transaction commits (KIP-447), and the caller then tells `pending`.
-        Without it, the commit first waits for the records that the reader has sent.
+        The commit first waits for the records that the reader has sent.
 
         Raises:
             CommitFailedError, RebalanceInProgressError, FencedInstanceIdError: the membership has changed.
@@ -60,8 +60,7 @@ class Commits:
             if self.members_only and sent_as.generation < 0:
                 text = f"not a member of group {self._group_id!r} now: nothing was committed; the next poll joins"
                 raise CommitFailedError(ErrorCode.UNKNOWN_MEMBER_ID, text)
-            if writer is None:
-                await self._confirm_outputs(pending, timeout_s)
+            await self._confirm_outputs(pending, timeout_s)
             if not (topics := offset_topics(pending.offsets(), pending.topic_ids)):
                 return False
             response: api.OffsetCommitResponse | TxnOffsetCommitResponse
@@ -91,7 +90,7 @@ class Commits:
     async def _confirm_outputs(self, pending: PendingCommit, timeout_s: float) -> None:
         try:
             async with asyncio.timeout(timeout_s):
-                await self._outputs.flush()
+                await self._outputs.flush_outside_transactions()
         except TimeoutError:
             text = "not committed: records that were sent before the commit are not acknowledged yet"
             raise ApiError(ErrorCode.REQUEST_TIMED_OUT, text) from None

@@ -1,15 +1,15 @@
 """Chooses the offsets that a consumer commits, and decides what follows if an output is lost. Layer 3.
 
-Invariant: no commit passes a lost output until the program has accepted the loss, or the consumer has gone back to the
-last commit. A program that polls accepts a loss by reading on after it has seen it. `run` and `batch` accept none.
+Invariant: no commit passes a record that is not done, or whose outputs are lost, aborted or in an open transaction.
+What a commit has to leave out is stored once it is done. After a lost output, reading begins at the last commit.
 """
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from math import inf
-from threading import get_ident
 
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetcher import Fetcher
@@ -17,7 +17,7 @@ from raftkafka.client.consumer.group.auto_commit import AutoCommit, Offsets
 from raftkafka.client.consumer.group.commits import Commits
 from raftkafka.client.consumer.group.open_transactions import OpenTransactions
 from raftkafka.client.consumer.group.pending_commit import Choice, PendingCommit, Postponed
-from raftkafka.client.losses import Losses, Outputs
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.transaction_outcome import TransactionOutcome
 from raftkafka.client.types import OffsetAndMetadata, RecordsLostError, TopicPartition, TransactionalWriter
 
@@ -27,7 +27,7 @@ _log = logging.getLogger("raftkafka.client")
 class Committer:
     """`on_work` is called if the next read has something to commit or to raise.
 
-    `of_caller` gives the partitions of the running handler or open block that calls it.
+    `of_handler` gives the partition of the running handler that calls it.
     """
 
     def __init__(
@@ -38,7 +38,7 @@ class Committer:
         fetcher: Fetcher,
         outputs: Outputs,
         on_work: Callable[[], None],
-        of_caller: Callable[[], Collection[PartitionFetch]],
+        of_handler: Callable[[], Collection[PartitionFetch]],
     ) -> None:
         self.postponed = Postponed()
         self._commits = commits
@@ -46,27 +46,24 @@ class Committer:
         self._fetcher = fetcher
         self._outputs = outputs
         self._on_work = on_work
-        self._transactions = OpenTransactions(fetcher, of_caller)
-        self._thread = get_ident()
-        self._is_polled = True
-        """The last read was not a `run` or a `batch`."""
-        self._has_ended_well = False
+        self._transactions = OpenTransactions(fetcher, outputs, of_handler)
         self._has_raised_loss = False
-        outputs.on_transaction = self._send_in
+        self.is_failing = False
+        """The consumer ends with an exception, or with undone records."""
+        outputs.on_transaction = self._transactions.send_in
 
     # Offsets
 
-    def finished(self, partitions: Iterable[TopicPartition] | None = None) -> PendingCommit:
+    def done(self, partitions: Iterable[TopicPartition] | None = None) -> PendingCommit:
         """What an automatic commit may store for these partitions, or for all."""
         pending = self.positions((), partitions)
-        if not self._has_ended_well:  # no later commit would follow the transaction
-            self._transactions.hold_back(pending.choices.values())
+        self._hold_back(pending)
         return pending
 
     def positions(
         self, including: Collection[PartitionFetch], partitions: Iterable[TopicPartition] | None = None
     ) -> PendingCommit:
-        """What the program commits: the finished records, and in the partitions of `including` also the others.
+        """The offsets after the done records, and in the partitions of `including` after the current ones.
 
         Partitions without a position are omitted.
         """
@@ -74,9 +71,8 @@ class Committer:
         choices = {}
         for each in states if partitions is None else [each for each in partitions if each in states]:
             state = states[each]
-            offset = position = state.buffered.position
-            if state.unfinished >= 0 and state not in including:
-                offset = state.finished
+            position = state.buffered.position
+            offset = position if state.current_from < 0 or state in including else state.done_to
             if offset >= 0:
                 epoch = state.buffered.epoch if offset == position else -1
                 choices[each] = Choice(state, OffsetAndMetadata(offset, "", epoch), offset)
@@ -95,21 +91,85 @@ class Committer:
         pending = PendingCommit(
             choices,
             are_given=are_given,
-            losses=self._outputs.losses,
+            outputs=self._outputs,
             topic_ids=fetcher.resets.topic_ids,
             on_move=fetcher.wake,
         )
-        pending.accepts_known_losses = self._is_polled and self._has_ended_well
+        pending.accepts_seen_failures = not self.is_failing
         return pending
+
+    def _hold_back(
+        self, pending: PendingCommit, *, may_pass_current: bool = True, outcome: TransactionOutcome | None = None
+    ) -> dict[TopicPartition, Choice]:
+        """Lower the offsets to what may be stored now, and return the choices that had to give way.
+
+        `outcome` is the transaction that has the commit.
+        """
+        transactions, held = self._transactions, {}
+        for each, choice in list(pending.choices.items()):
+            state = choice.state
+            limit = transactions.limit(state, outcome)
+            if not (may_pass_current or transactions.repeats(outcome, state)):
+                limit = state.done_to if limit is None else min(limit, state.done_to)
+            if limit is None or limit >= choice.read_offset:
+                continue
+            held[each] = choice
+            if pending.are_given or transactions.have_offset_of(state):  # the lower offset would replace a higher one
+                del pending.choices[each]
+            else:
+                pending.choices[each] = Choice(state, OffsetAndMetadata(limit), limit)
+        return held
 
     # Commits of the program
 
-    async def commit(self, pending: PendingCommit, *, has_failed: bool, timeout_s: float) -> None:
-        """`has_failed`: an exception may be on its way out of the program. Raises as `Commits.commit`."""
-        self._supersede(pending)
-        pending.accepts_known_losses = self._is_polled and not has_failed
+    async def commit(self, pending: PendingCommit, *, may_pass_current: bool, timeout_s: float) -> None:
+        """Raises as `Commits.commit`."""
+        self._postpone(pending, may_pass_current, None)
+        chosen = dict(pending.choices)
+        with self._raising_losses():
+            if not await self._commits.commit(pending, timeout_s=timeout_s) and not pending.accepts_seen_failures:
+                self.postponed.add({each: choice for each, choice in chosen.items() if not self.postponed.has(each)})
+                self._on_work()
+
+    async def commit_in(
+        self,
+        outcome: TransactionOutcome,
+        pending: PendingCommit,
+        *,
+        may_pass_current: bool,
+        writer: TransactionalWriter,
+        timeout_s: float,
+    ) -> bool:
+        """Add the offsets to a transaction. Returns and raises as `Commits.commit`."""
+        self._postpone(pending, may_pass_current, outcome)
+        self._transactions.commit_in(outcome, pending)
+        with self._raising_losses():
+            return await self._commits.commit(pending, timeout_s=timeout_s, writer=writer)
+
+    def _postpone(self, pending: PendingCommit, may_pass_current: bool, outcome: TransactionOutcome | None) -> None:
+        if pending.are_given:
+            self.postponed.remove(pending.choices)
+        if held := self._hold_back(pending, may_pass_current=may_pass_current, outcome=outcome):
+            self.postponed.add(held)
+            self._on_work()
+
+    async def commit_postponed(self, limit_s: float = inf) -> None:
+        """A failure is logged."""
+        if self.postponed:
+            due = {
+                each: choice
+                for each, choice in self.postponed.due().items()
+                if (limit := self._transactions.limit(choice.state)) is None or limit >= choice.read_offset
+            }
+            await self._auto.quietly(self._pending(due), limit_s)
+            self.postponed.discard(due)
+
+    # Lost outputs
+
+    @contextmanager
+    def _raising_losses(self) -> Iterator[None]:
         try:
-            await self._commits.commit(pending, timeout_s=timeout_s)
+            yield
         except RecordsLostError:
             if self._outputs.losses.error() is not None:  # otherwise the consumer has gone back meanwhile
                 self._outputs.losses.report()
@@ -117,80 +177,32 @@ class Committer:
                 self._on_work()
             raise
 
-    async def commit_in(
-        self, outcome: TransactionOutcome, pending: PendingCommit, *, writer: TransactionalWriter, timeout_s: float
-    ) -> bool:
-        """Add the offsets to a transaction. Returns and raises as `Commits.commit`."""
-        self._supersede(pending)
-        self._transactions.join(outcome, is_polled=self._is_polled, commit=pending)
-        return await self._commits.commit(pending, timeout_s=timeout_s, writer=writer)
-
-    def _send_in(self, outcome: TransactionOutcome) -> None:
-        # The transaction of a handler in a thread ends within that handler.
-        if not self._is_polled and get_ident() == self._thread:
-            self._transactions.join(outcome, is_polled=False)
-
-    def _supersede(self, pending: PendingCommit) -> None:
-        if pending.are_given:
-            self.postponed.remove(pending.choices)
-        elif self.postponed:
-            self.postponed.remove_sought()
-
-    def postpone(self, states: Collection[PartitionFetch], *, after_error: bool) -> Callable[[], None]:
-        """Commit the unfinished records of these partitions later, unless the returned function is called."""
-        unfinished = [each.topic_partition for each in states if each.finished < each.buffered.position]
-        withdraw = self.postponed.add(self.positions(states, unfinished).choices, after_error=after_error)
-        self._on_work()
-        return withdraw
-
-    async def commit_postponed(self, limit_s: float = inf) -> None:
-        """A failure is logged."""
-        if due := self.postponed.due():
-            await self._auto.quietly(self._pending(due), limit_s)
-            self.postponed.remove([each for each, choice in self.postponed.due().items() if due.get(each) is choice])
-
-    def go_on(self, *, is_polled: bool) -> None:
-        """A read begins."""
-        self._is_polled, self._has_ended_well = is_polled, False
-        if self.postponed:
-            self.postponed.decide(goes_on=True)
-
-    def end(self, *, is_orderly: bool) -> None:
-        """The consumer stops reading."""
-        self._has_ended_well = is_orderly
-        self.postponed.decide(goes_on=is_orderly)
-
-    # Lost outputs
-
     def raise_loss(self) -> None:
         """Within a read, raise the loss that holds back the commits."""
-        losses = self._outputs.losses
         has_met_loss, self._auto.has_met_loss = self._auto.has_met_loss, False
-        if self._is_polled and self._has_raised_loss:
-            self._has_raised_loss = False
-            losses.forget_raised()
-        elif has_met_loss or self._has_raised_loss:
-            if self._is_polled:
-                losses.forget_known()
+        if has_met_loss or self._has_raised_loss:
+            losses = self._outputs.losses
             error = losses.error()
             self._has_raised_loss = error is not None
             if error is not None:
                 losses.report()
                 raise error
 
-    async def repeat_lost(self, *, also_unraised: bool) -> None:
-        """Before a `run` or a `batch`, go back to the last commit if a loss has been raised.
+    def may_have_to_repeat(self, *, after_failure: bool) -> bool:
+        """Whether `repeat_lost` has anything to do."""
+        return after_failure or self._has_raised_loss or self._outputs.losses.has_raised
 
-        `also_unraised` is for a program that has got another exception instead. Any other must get that of the loss.
+    async def repeat_lost(self, *, after_failure: bool) -> None:
+        """Before a read, go back to the last commit if a loss has been raised.
+
+        `after_failure`: the last records were left undone. Their exception may have stood in for that of a loss.
         """
         outputs = self._outputs
-        if not (also_unraised or self._has_raised_loss or outputs.losses.has_raised):
-            return
-        await outputs.flush()
+        await outputs.flush_outside_transactions()
         if (error := outputs.losses.report()) is not None:
             _log.warning("reading begins at the last commit, because %s", error.message)
-        if self._has_raised_loss or outputs.losses.has_raised:
-            outputs.losses = Losses()  # a commit that is waiting keeps the old ones, and fails
+        if self._has_raised_loss or outputs.losses.has_raised or (after_failure and outputs.is_in_doubt):
+            outputs.forget_failures()
             self._has_raised_loss = False
             self.postponed.clear()
             for state in self._fetcher.states.values():

@@ -12,7 +12,7 @@ from raftkafka.client.types import TopicPartition
 class ConsumerRebalanceListener:
     """Subclass this; the methods may be coroutines.
 
-    They run only inside a poll, `run` or `stop`, when the positions cover only processed records. Their exceptions
+    They run only inside a poll, `run` or `stop`, when the positions cover only done records. Their exceptions
     propagate from that call. They may call the consumer's `commit`, `seek`, `pause` and `position`.
     """
 

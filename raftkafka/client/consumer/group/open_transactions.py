@@ -1,35 +1,53 @@
-"""The open transactions that have offsets of a consumer, or outputs of its handlers and blocks. Layer 3.
+"""The open transactions that have offsets of a consumer, or outputs of its records. Layer 3.
 
-A transaction may outlast the handlers or blocks that send in it. Invariant: no automatic commit passes their records
-while it is open, and its abort has them read again. The handler or block that has begun the transaction
-is exempt while it runs: its own end decides on its records.
+Invariant: no other commit passes a record while a transaction with its outputs is open, and an abort has the record
+read again. A current record goes back only when its receiver returns, because that code may repeat the transaction.
 """
 
 from __future__ import annotations
 
+import asyncio
+import logging
 from collections.abc import Callable, Collection
+from contextlib import suppress
 from functools import partial
+from threading import get_ident
 
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetcher import Fetcher
-from raftkafka.client.consumer.group.pending_commit import Choice, PendingCommit
+from raftkafka.client.consumer.group.pending_commit import PendingCommit
+from raftkafka.client.outputs import WATCHING, Outputs
 from raftkafka.client.transaction_outcome import TransactionOutcome
-from raftkafka.client.types import OffsetAndMetadata
+
+_log = logging.getLogger("raftkafka.client")
 
 
 class _Share:
-    """One consumer's part in one transaction. `starts` has the finished positions from before that part."""
+    """One consumer's part in one transaction."""
 
-    def __init__(self, starts: dict[PartitionFetch, int], on_end: Callable[[bool], None]) -> None:
-        self.starts = starts
+    def __init__(self, on_end: Callable[[bool], None]) -> None:
         self.commits: list[PendingCommit] = []
-        self.senders: set[PartitionFetch] = set()
-        """The partitions whose handlers have sent in the transaction."""
+        self.has_sends = False
+        self.is_related = False
+        """Otherwise only other tasks of the consumer's event loop have sent in it, which seldom work for the reader."""
+        self._starts: dict[PartitionFetch, tuple[int, int]] = {}
+        """The done offset and the number of seeks of each partition, from before its part in the transaction."""
+        self._covers_all = False
         self._on_end = on_end
 
-    def start(self, state: PartitionFetch) -> int:
-        """The offset from which records may have outputs in the transaction."""
-        return max(self.starts.get(state, -1), state.settled) if self.starts else state.buffered.position
+    def cover(self, states: Collection[PartitionFetch], *, are_all: bool) -> None:
+        """The records of these partitions that are not done yet may have outputs in the transaction."""
+        if not self._covers_all:
+            for state in list(states):
+                self._starts.setdefault(state, (state.surely_done_to, state.seeks))
+            self._covers_all = are_all
+
+    def start(self, state: PartitionFetch) -> int | None:
+        """The offset from which records may have outputs in the transaction. None if the partition has no part in it."""
+        if (noted := self._starts.get(state)) is None:
+            return state.settled if self._covers_all else None
+        offset, seeks = noted
+        return max(offset if seeks == state.seeks else min(offset, state.began_at), state.settled)
 
     def on_commit_sent(self) -> None:
         for each in self.commits:
@@ -42,36 +60,68 @@ class _Share:
 
 
 class OpenTransactions:
-    """`of_caller` gives the partitions of the running handler or open block that calls it."""
+    """`of_handler` gives the partition of the running handler that calls it, and nothing for any other code."""
 
-    def __init__(self, fetcher: Fetcher, of_caller: Callable[[], Collection[PartitionFetch]]) -> None:
+    def __init__(
+        self, fetcher: Fetcher, outputs: Outputs, of_handler: Callable[[], Collection[PartitionFetch]]
+    ) -> None:
         self._fetcher = fetcher
-        self._of_caller = of_caller
+        self._outputs = outputs
+        self._of_handler = of_handler
         self._shares: dict[TransactionOutcome, _Share] = {}
+        self._loop = asyncio.get_running_loop()
+        self._thread = get_ident()
 
-    def join(self, outcome: TransactionOutcome, *, is_polled: bool, commit: PendingCommit | None = None) -> None:
-        """A program that polls goes back by itself after an abort, as in Kafka."""
+    def send_in(self, outcome: TransactionOutcome) -> None:
+        """Outputs have entered the transaction. Any thread may call this."""
+        share = self._join(outcome)
+        share.has_sends = True
+        share.is_related = share.is_related or self._outputs in WATCHING.get() or get_ident() != self._thread
+
+    def commit_in(self, outcome: TransactionOutcome, pending: PendingCommit) -> None:
+        share = self._join(outcome)
+        share.commits.append(pending)
+        share.is_related = True
+
+    def _join(self, outcome: TransactionOutcome) -> _Share:
         if (share := self._shares.get(outcome)) is None:
-            states = () if is_polled else self._fetcher.states.values()
-            starts = {each: each.finished for each in states}
-            share = self._shares[outcome] = _Share(starts, partial(self._end, outcome))
+            share = _Share(partial(self._end, outcome))
             outcome.watchers.append(share)
-        if not is_polled:
-            share.senders.update(self._of_caller())
-        if commit is not None:
-            share.commits.append(commit)
+        own = self._of_handler()
+        share.cover(own or self._fetcher.states.values(), are_all=not own)
+        self._shares[outcome] = share
+        return share
 
-    def hold_back(self, choices: Collection[Choice]) -> None:
-        """Lower the offsets of an automatic commit to where the open transactions begin."""
-        for share in self._shares.values():
-            for choice in choices:
-                if 0 <= (start := share.start(choice.state)) < choice.read_offset:
-                    choice.place, choice.read_offset = OffsetAndMetadata(start), start
+    def repeats(self, outcome: TransactionOutcome | None, state: PartitionFetch) -> bool:
+        """Whether the transaction sends again for current records whose outputs were aborted."""
+        share = None if outcome is None else self._shares.get(outcome)
+        return state.is_aborted and share is not None and share.has_sends and share.start(state) is not None
+
+    def limit(self, state: PartitionFetch, outcome: TransactionOutcome | None = None) -> int | None:
+        """The offset that no commit may pass now, if there is one. `outcome` is the transaction that has the commit.
+
+        An unrelated transaction does not hold back the offsets of another, whose outputs would then be repeated.
+        """
+        limits = [state.done_to] if state.is_aborted and not self.repeats(outcome, state) else []
+        for other, share in list(self._shares.items()):
+            holds_back = share.has_sends and (outcome is None or (other is not outcome and share.is_related))
+            if holds_back and (start := share.start(state)) is not None and start >= 0:
+                limits.append(start)
+        return min(limits, default=None)
+
+    def have_offset_of(self, state: PartitionFetch) -> bool:
+        shares = list(self._shares.values())
+        return any(state.topic_partition in each.choices for share in shares for each in share.commits)
 
     def _end(self, outcome: TransactionOutcome, is_committed: bool) -> None:
+        if get_ident() != self._thread:  # until then, the transaction holds the commits back
+            with suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self._end, outcome, is_committed)
+            return
         share = self._shares.pop(outcome)
         if not is_committed:
-            own = outcome.context.run(self._of_caller) if share.starts else ()
-            for state in share.senders.difference(own) if own else self._fetcher.states.values():
-                state.go_back(share.start(state))
-            self._fetcher.wake()
+            for state in self._fetcher.states.values():
+                if (start := share.start(state)) is not None and 0 <= start < state.buffered.position:
+                    _log.info("%s: a transaction was aborted, so offset %d is not done", state.topic_partition, start)
+                    state.abort_from(start)
+        self._fetcher.found()

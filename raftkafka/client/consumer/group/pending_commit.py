@@ -7,10 +7,9 @@ positions may wait for its turn while a later one overtakes it, so it is checked
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
-from enum import Enum, auto
 
 from raftkafka.client.consumer.fetch_state import PartitionFetch
-from raftkafka.client.losses import Losses
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.types import OffsetAndMetadata, TopicPartition
 from raftkafka.model.ids import TopicId
 
@@ -36,15 +35,11 @@ class Choice:
         """A seek since the choice has the last word on where reading goes on."""
         return self.seeks == self.state.seeks
 
-    @property
-    def is_finished(self) -> bool:
-        return self.is_current and self.state.finished >= self.place.offset
-
 
 class PendingCommit:
     """`are_given`: the program has named the offsets. Otherwise they are positions.
 
-    `losses` has the lost outputs of the records before the offsets. `topic_ids` keep the offsets out of a topic that was
+    `outputs` are those of the records before the offsets. `topic_ids` keep the offsets out of a topic that was
     created again. `on_move` is called if a position changes.
     """
 
@@ -53,14 +48,15 @@ class PendingCommit:
         choices: Mapping[TopicPartition, Choice],
         *,
         are_given: bool,
-        losses: Losses,
+        outputs: Outputs,
         topic_ids: Mapping[str, TopicId],
         on_move: Callable[[], None],
     ) -> None:
         self.choices = dict(choices)
-        self.accepts_known_losses = False
-        """The program commits although it has seen failures of its outputs, so it has dealt with them."""
-        self._losses = losses
+        self.accepts_seen_failures = True
+        """No exception is on its way, so the program has dealt with the failures of outputs that it has seen."""
+        self._outputs = outputs
+        self._losses = outputs.losses
         self.topic_ids = dict(topic_ids)
         self.are_given = are_given
         self._on_move = on_move
@@ -72,11 +68,12 @@ class PendingCommit:
         }
 
     def check_outputs(self) -> None:
-        """Raises RecordsLostError."""
-        if self.accepts_known_losses:
-            self._losses.forget_known()
+        """Raises RecordsLostError. While a failure that the program has seen is in doubt, nothing is left to send."""
         if (error := self._losses.error()) is not None:
             raise error
+        has_gone_back = self._losses is not self._outputs.losses
+        if has_gone_back or (self._outputs.is_in_doubt and not self.accepts_seen_failures):
+            self.choices = {}
 
     def offsets(self) -> dict[TopicPartition, OffsetAndMetadata]:
         """What to send now. A later commit may have gone further, and so may the next owner of a revoked partition."""
@@ -112,64 +109,41 @@ class PendingCommit:
             if state.buffered.position < choice.read_offset:  # an exception has rewound it since
                 state.seek(choice.read_offset)
                 self._on_move()
-        elif state.settled < offset <= state.finished:
+        elif state.settled < offset <= state.done_to:
             state.settled = offset
 
 
-class _Condition(Enum):
-    """When a postponed offset is committed, if its records are not finished before."""
-
-    NEVER = auto()
-    PROGRAM_GOES_ON = auto()
-    NOW = auto()
-
-
 class Postponed:
-    """What a `commit()` has left out, because an exception or a cancellation may have interrupted the work on it.
-
-    It is committed once its records are finished. If the program was handling an error, it is also committed when the
-    program goes on: the commit then says that the program has dealt with the records.
-    """
+    """The offsets that a `commit()` has asked for and could not store, because their records were not done."""
 
     def __init__(self) -> None:
-        self._rows: dict[TopicPartition, tuple[Choice, _Condition]] = {}
+        self._choices: dict[TopicPartition, Choice] = {}
 
     def __bool__(self) -> bool:
-        return bool(self._rows)
+        return bool(self._choices)
 
-    def add(self, choices: Mapping[TopicPartition, Choice], *, after_error: bool) -> Callable[[], None]:
-        """Returns a function that withdraws these rows, and brings back those of earlier commits."""
-        condition = _Condition.PROGRAM_GOES_ON if after_error else _Condition.NEVER
-        earlier = {each: self._rows[each] for each in choices if each in self._rows}
-        self._rows.update((each, (choice, condition)) for each, choice in choices.items())
+    def has(self, partition: TopicPartition) -> bool:
+        return partition in self._choices
 
-        def withdraw() -> None:
-            own = [each for each, (choice, _) in self._rows.items() if choices.get(each) is choice]
-            self.remove(own)
-            self._rows.update((each, earlier[each]) for each in own if each in earlier)
-
-        return withdraw
+    def add(self, choices: Mapping[TopicPartition, Choice]) -> None:
+        self._choices.update(choices)
 
     def remove(self, partitions: Collection[TopicPartition]) -> None:
         for each in partitions:
-            self._rows.pop(each, None)
+            self._choices.pop(each, None)
 
-    def remove_sought(self) -> None:
-        """A commit that follows a seek has the last word."""
-        self.remove([each for each, (choice, _) in self._rows.items() if not choice.is_current])
+    def discard(self, choices: Mapping[TopicPartition, Choice]) -> None:
+        """Like `remove`, but a later choice stays."""
+        self.remove([each for each, choice in choices.items() if self._choices.get(each) is choice])
 
     def clear(self) -> None:
-        self._rows.clear()
-
-    def decide(self, *, goes_on: bool) -> None:
-        """The work on the records is over. `goes_on`: the program reads again, or ends in good order."""
-        due = self.due()
-        self._rows = {
-            each: (choice, _Condition.NOW)
-            for each, (choice, condition) in self._rows.items()
-            if each in due or (goes_on and condition is _Condition.PROGRAM_GOES_ON)
-        }
+        self._choices.clear()
 
     def due(self) -> dict[TopicPartition, Choice]:
-        rows = self._rows.items()
-        return {each: choice for each, (choice, condition) in rows if condition is _Condition.NOW or choice.is_finished}
+        """Those whose records are done now. A seek or a later commit has the last word."""
+        self._choices = {
+            each: choice
+            for each, choice in self._choices.items()
+            if choice.is_current and choice.place.offset > choice.state.settled
+        }
+        return {each: choice for each, choice in self._choices.items() if choice.state.done_to >= choice.read_offset}

@@ -151,6 +151,7 @@ class Program:
         async for record in consumer:
             await self.bill(producer, record)
             if self.is_done:
+                await consumer.commit()
                 break
 
     async def poll(self, consumer, producer, **how) -> None:

@@ -13,7 +13,7 @@ from raftkafka.client import TopicPartition
 from raftkafka.client.consumer.dispatch import TURN_S, Dispatch
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import receive
-from raftkafka.client.losses import Outputs
+from raftkafka.client.outputs import Outputs
 from raftkafka.record.build import encode_values
 from tests.unit.client.virtual_time import in_virtual_time, settled
 
@@ -56,7 +56,7 @@ class Run:
 
     def finished(self):
         """What a commit would cover."""
-        return [each.buffered.position if each.unfinished < 0 else each.unfinished for each in self.states]
+        return [each.buffered.position if each.current_from < 0 else each.current_from for each in self.states]
 
 
 async def a_second(record):

@@ -6,10 +6,12 @@ import asyncio
 import sys
 from contextlib import suppress
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 
 from raftkafka.client import ApiError, ErrorCode, NotRunningError, Producer, RecordsLostError, WrongThreadError, losses
+from raftkafka.client.tracing import TracedProducer
 from raftkafka.model.api.produce import Produce, ProduceResponse
 
 
@@ -134,7 +136,7 @@ async def test_stop_raises_the_failures_that_no_future_has_passed_on(cluster, ho
 
 @pytest.mark.parametrize("method", ["send", "send_and_wait"])
 @pytest.mark.parametrize("is_known", [True, False])
-async def test_a_failure_that_a_task_has_seen_excuses_its_own_records_and_not_a_neighbor(cluster, method, is_known):
+async def test_a_failure_that_was_seen_excuses_no_other_record_of_its_batch(cluster, method, is_known):
     async def send_elsewhere() -> None:
         ignored.append(producer.send("t", b"of another task"))
 
@@ -151,20 +153,33 @@ async def test_a_failure_that_a_task_has_seen_excuses_its_own_records_and_not_a_
     with pytest.raises(ApiError):
         await getattr(producer, method)("t", b"awaited")
     await flushing
-    with pytest.raises(RecordsLostError, match="1 record was"):
+    with pytest.raises(RecordsLostError, match="3 records were"):
         await producer.stop()
     assert all(each.exception() for each in ignored)
 
 
-async def test_a_program_that_stops_at_its_first_failed_future_ends_without_an_error(cluster, caplog):
+async def test_a_program_that_stops_at_its_first_failed_future_hears_of_the_others(cluster):
     cluster.add_topic("t", 1, 2)
     refuse_all(cluster)
-    async with producer_of(cluster, batch_size=0, max_in_flight_requests_per_connection=1) as producer:
-        futures = [producer.send("t", b"x", partition=at % 2) for at in range(6)]
-        with pytest.raises(ApiError):
-            await futures[0]
-    assert [(each.levelname, "5 records" in each.message) for each in caplog.records] == [("ERROR", True)]
+    producer = producer_of(cluster, batch_size=0, max_in_flight_requests_per_connection=1)
+    await producer.start()
+    futures = [producer.send("t", b"x", partition=at % 2) for at in range(6)]
+    with pytest.raises(ApiError):
+        await futures[0]
+    with pytest.raises(RecordsLostError, match="5 records were"):
+        await producer.stop()
     assert all(each.exception() for each in futures)
+
+
+async def test_tracing_does_not_hide_a_loss(cluster):
+    cluster.add_topic("t", 1)
+    refuse_all(cluster)
+    producer, tracer = producer_of(cluster), Mock(**{"carrier.return_value": {}})
+    await producer.start()
+    TracedProducer(producer, tracer).send("t", b"x")
+    with pytest.raises(RecordsLostError, match="1 record was"):
+        await producer.stop()
+    assert tracer.begin().fail.call_args.args[0] == "TOPIC_AUTHORIZATION_FAILED"
 
 
 @pytest.mark.parametrize("other", ["has failed before", "is sent afterwards", "fails differently"])

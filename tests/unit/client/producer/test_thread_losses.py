@@ -8,7 +8,7 @@ from contextlib import ExitStack
 import pytest
 
 from raftkafka.client import losses as limits
-from raftkafka.client.losses import Outputs
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.producer.receipt import Receipt
 from raftkafka.client.producer.thread_losses import ThreadLosses
 from raftkafka.client.types import RecordsLostError
@@ -19,10 +19,9 @@ def refusal() -> ApiError:
     return ApiError(ErrorCode.MESSAGE_TOO_LARGE)
 
 
-def lose(losses, error=None, *, sent_at=None, outputs=()) -> Receipt:
-    sent_at = losses.now if sent_at is None else sent_at
+def lose(losses, error=None, *, outputs=(), is_owed=False) -> Receipt:
     receipt = Receipt()
-    receipt.fail(losses.loss_for(error or refusal(), losses.sender(), outputs, sent_at=sent_at))
+    receipt.fail(losses.loss_for(error or refusal(), losses.sender(), dict.fromkeys(outputs, 0), is_owed=is_owed))
     return receipt
 
 
@@ -62,7 +61,7 @@ def test_threads_that_share_a_batch_each_get_their_own_records(losses, threads):
     first, second, bystander = threads
     error = refusal()
     for thread in (first, second, first):
-        thread(lose, losses, error, sent_at=0)
+        thread(lose, losses, error)
     losses.sender()
     bystander(losses.sender)
     assert (flushed(losses), bystander(flushed, losses)) == (0, 0)
@@ -103,7 +102,7 @@ def test_any_flush_reports_the_records_of_callbacks(losses, threads):
 def test_a_batch_that_was_reported_while_it_failed_is_reported_again(losses):
     error = refusal()
     for _ in range(2):
-        lose(losses, error, sent_at=0)
+        lose(losses, error)
         assert flushed(losses) == 1
 
 
@@ -114,33 +113,26 @@ def test_a_loss_that_a_consumer_has_raised_does_not_fail_the_next_job_of_its_thr
     assert flushed(losses) == 0
 
 
-def test_the_end_only_logs_a_failure_that_the_thread_has_seen(losses, threads, caplog):
-    error = refusal()
-    lose(losses, error)  # it has failed before the others were sent
-    sent_at = losses.now
-    seen = lose(losses, error, sent_at=sent_at)
-    lose(losses, error, sent_at=sent_at)
-    lose(losses, refusal(), sent_at=sent_at)
-    lose(losses, ApiError(ErrorCode.INVALID_RECORD), sent_at=sent_at)
-    threads[0](lose, losses, error, sent_at=sent_at)
-    assert seen.exception() is error
-    lose(losses, error)  # it is sent afterwards
-    assert ended(losses) == 4
-    assert "2 records were not acknowledged" in caplog.text
+def test_a_consumer_that_may_be_unrelated_takes_no_loss_from_its_thread(losses):
+    outputs = Outputs()
+    lose(losses, outputs=(outputs,), is_owed=True)
+    assert outputs.losses.report().count == 1
+    assert [flushed(losses), flushed(losses)] == [1, 0]
 
 
-def test_a_flush_raises_for_the_rest_of_a_failure_that_was_seen(losses):
+@pytest.mark.parametrize("report", [flushed, ended])
+def test_the_rest_of_a_failure_that_was_seen_is_raised(losses, report):
     error = refusal()
-    receipts = [lose(losses, error, sent_at=0) for _ in range(3)]
+    receipts = [lose(losses, error) for _ in range(3)]
     receipts[0].exception()
-    assert flushed(losses) == 2
+    assert report(losses) == 2
 
 
 def test_a_failure_after_a_timeout_is_reported(losses):
     receipt = Receipt()
     with pytest.raises(TimeoutError):
         receipt.result(0)
-    receipt.fail(losses.loss_for(refusal(), losses.sender(), (), sent_at=0))
+    receipt.fail(losses.loss_for(refusal(), losses.sender(), {}))
     assert flushed(losses) == 1
 
 

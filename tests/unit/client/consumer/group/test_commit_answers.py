@@ -13,6 +13,7 @@ from raftkafka.client import (
     ErrorCode,
     OffsetAndMetadata,
     RebalanceInProgressError,
+    RecordsLostError,
     TopicPartition,
 )
 from raftkafka.client.consumer.group import commits
@@ -20,7 +21,8 @@ from raftkafka.client.consumer.group.commits import Commits
 from raftkafka.client.consumer.group.coordinator import LATER
 from raftkafka.client.consumer.group.errors import FencedInstanceIdError
 from raftkafka.client.consumer.group.member import Identity, Membership
-from raftkafka.client.losses import Loss, Outputs
+from raftkafka.client.losses import Loss
+from raftkafka.client.outputs import Outputs
 from raftkafka.client.types import TransactionalWriter
 from raftkafka.model.api.committed_offsets import OffsetCommit
 from raftkafka.model.api.transactions import TxnOffsetCommit
@@ -65,7 +67,7 @@ class Member:
 
     async def commit(self, offsets=OFFSETS, **more):
         await self.commits.commit(
-            pending(offsets, losses=self.outputs.losses, topic_ids={"t": b"t" * 16}), timeout_s=10, **more
+            pending(offsets, outputs=self.outputs, topic_ids={"t": b"t" * 16}), timeout_s=10, **more
         )
 
 
@@ -90,11 +92,20 @@ async def test_a_commit_names_the_member_and_the_ids_of_its_topics(writer):
 
 
 @in_virtual_time
-async def test_a_commit_in_a_transaction_waits_for_the_previous_transaction_and_not_for_outputs():
+async def test_a_commit_in_a_transaction_waits_for_the_previous_transaction():
     member = Member(response(E.CONCURRENT_TRANSACTIONS), response(E.NOT_COORDINATOR), response(E.NONE))
-    member.outputs.losses.add(Loss(KeyError(), 1))
     await member.commit(writer=WRITER)
     assert len(member.sent) == 3
+
+
+@pytest.mark.parametrize("writer", [None, WRITER])
+@in_virtual_time
+async def test_no_commit_is_sent_after_a_lost_output(writer):
+    member = Member()
+    member.outputs.fail(Loss(KeyError(), 1), sent_at=0)
+    with pytest.raises(RecordsLostError):
+        await member.commit(writer=writer)
+    assert not member.sent
 
 
 @in_virtual_time
@@ -117,7 +128,7 @@ async def test_a_subscribed_consumer_without_a_generation_sends_no_commit():
 @in_virtual_time
 async def test_a_commit_times_out_while_the_readers_records_are_not_acknowledged():
     member = Member()
-    member.outputs.flush = asyncio.Event().wait
+    member.outputs.flush_outside_transactions = asyncio.Event().wait
     with pytest.raises(ApiError) as raised:
         await member.commit()
     assert (raised.value.code, member.sent) == (E.REQUEST_TIMED_OUT, [])

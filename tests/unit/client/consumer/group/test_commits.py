@@ -106,7 +106,7 @@ async def test_iterating_commits_a_record_when_the_next_is_asked_for(topic, memb
             assert offsets(coordinator).get(T0, 0) <= record.offset
             if record.offset == 4:
                 break
-    assert offsets(coordinator) == {T0: 5}
+    assert offsets(coordinator) == {T0: 4}
 
 
 async def fail_at_a_batch(consumer) -> None:

@@ -1,4 +1,4 @@
-"""What a commit has confirmed is final, and a commit in an `except` block counts once the program goes on."""
+"""What a commit has confirmed is final, and a commit in an `except` block counts once its records are done."""
 
 from __future__ import annotations
 
@@ -20,13 +20,10 @@ async def poll(consumer, count=None) -> list[int]:
 
 @pytest.mark.parametrize(("offsets", "offset"), [(None, 3), ({T0: 2}, 2), ({T0: 4}, 4)])
 async def test_an_exception_after_a_commit_goes_back_only_to_that_commit(consumer, coordinator, offsets, offset):
-    async def step() -> None:
-        await consumer.poll(10_000, 3)
-        await consumer.commit(offsets)
-        raise KeyError
-
     with suppress(KeyError):
-        await step()
+        async with consumer.batch(10_000, 3):
+            await consumer.commit(offsets)
+            raise KeyError
     assert await poll(consumer, 1) == [min(offset, 3)]
     await consumer.__aexit__(KeyError, KeyError(), None)
     assert committed(coordinator) == offset
@@ -109,58 +106,28 @@ async def test_a_commit_leaves_out_the_records_of_a_cancelled_reader(consumer, c
     assert committed(coordinator) == 0
 
 
-@pytest.mark.parametrize("reads_in", ["this function", "a function", "a task"])
 @pytest.mark.parametrize(
-    ("then", "offset"), [("reads", 3), ("ends", 3), ("unsubscribes", 3), ("exits with 0", 3), ("fails", 0)]
+    ("then", "offset"), [("reads", 3), ("ends", 3), ("unsubscribes", 3), ("exits", 0), ("fails", 0)]
 )
-async def test_a_commit_in_an_except_block_counts_once_the_program_goes_on(
-    topic, member_of, coordinator, caplog, reads_in, then, offset
-):
-    async def step() -> None:
-        await consumer.poll(10_000, 3)
-        raise ValueError
-
+async def test_a_commit_in_an_except_block_counts_once_the_poll_is_done(topic, member_of, coordinator, then, offset):
     topic(records=5)
     with suppress(KeyError, SystemExit):
         async with member_of(enable_auto_commit=False) as consumer:
             consumer.subscribe(["t"])
             try:
-                if reads_in == "this function":
-                    await consumer.poll(10_000, 3)
-                    raise ValueError
-                await (step() if reads_in == "a function" else asyncio.create_task(step()))
+                await consumer.poll(10_000, 3)
+                raise ValueError
             except ValueError:
                 await consumer.commit()
+            assert committed(coordinator) == 0
             if then == "reads":
                 assert await poll(consumer) == [3, 4]
             elif then == "unsubscribes":
                 await consumer.unsubscribe()
-            elif then == "exits with 0":
+            elif then == "exits":
                 sys.exit(0)
             if then != "ends":
                 raise KeyError
-    assert committed(coordinator) == offset
-    assert "batch" not in caplog.text
-
-
-@pytest.mark.parametrize(("follows_a_commit", "offset"), [(False, 1), (True, 3)])
-async def test_a_refused_commit_in_an_except_block_withdraws_only_its_own_part(
-    topic, member_of, coordinator, follows_a_commit, offset
-):
-    topic(records=5)
-    async with member_of(enable_auto_commit=False) as consumer:
-        consumer.subscribe(["t"])
-        await consumer.poll(10_000, 1)
-        await consumer.commit()
-        try:
-            await consumer.poll(10_000, 2)
-            raise ValueError
-        except ValueError:
-            if follows_a_commit:
-                await consumer.commit()
-            coordinator.refuse(OffsetCommit, ErrorCode.OFFSET_METADATA_TOO_LARGE)
-            with pytest.raises(ApiError, match="OFFSET_METADATA_TOO_LARGE"):
-                await consumer.commit()
     assert committed(coordinator) == offset
 
 
@@ -191,19 +158,6 @@ async def test_a_commit_of_another_partition_keeps_a_postponed_one(topic, member
     assert committed(coordinator) == 3
 
 
-async def test_a_skipped_record_is_logged_once_with_the_name_of_batch(consumer, caplog):
-    async def step() -> None:
-        await consumer.poll(10_000, 1)
-        raise KeyError
-
-    for _ in range(3):
-        with suppress(KeyError):
-            await step()
-    [warning] = [each.message for each in caplog.records]
-    assert "offset 0 counts as processed" in warning
-    assert "consumer.batch()" in warning
-
-
 async def test_the_loss_that_a_listener_meets_is_a_note_on_the_programs_exception(
     cluster, topic, member_of, coordinator, producer
 ):
@@ -226,31 +180,6 @@ async def test_the_loss_that_a_listener_meets_is_a_note_on_the_programs_exceptio
     assert "1 record was not acknowledged" in raised.value.__notes__[0]
 
 
-@pytest.mark.parametrize(("then", "offset"), [("commits", 3), ("ends", 3), ("reads on", 3), ("fails", None)])
-async def test_a_failure_that_the_reader_has_seen_holds_back_commits_until_it_goes_on(
-    cluster, topic, member_of, coordinator, producer, caplog, then, offset
-):
-    topic(records=3)
-    refuse_outputs(cluster, coordinator)
-    with suppress(KeyError):
-        async with member_of(auto_commit_interval_ms=1 if then == "reads on" else 60_000) as consumer:
-            consumer.subscribe(["t"])
-            await poll(consumer)
-            futures = [producer.send("out", b"x") for _ in range(3)]
-            futures[1].cancel()
-            futures[2].cancel()
-            await producer.flush()
-            assert futures[0].exception()
-            if then == "commits":
-                await consumer.commit()
-            while then == "reads on" and committed(coordinator) != 3:
-                await consumer.poll(1)
-            if then != "ends":
-                raise KeyError
-    assert committed(coordinator) == offset
-    assert "2 records were not acknowledged" in caplog.text
-
-
 async def test_a_commit_that_waits_while_the_consumer_goes_back_stores_nothing(
     cluster, consumer, coordinator, producer
 ):
@@ -270,8 +199,8 @@ async def test_a_commit_that_waits_while_the_consumer_goes_back_stores_nothing(
     assert committed(coordinator) == 1
 
 
-@pytest.mark.parametrize(("then", "offset"), [("seeks and commits", 1), ("seeks to the commit", 3)])
-async def test_a_postponed_commit_keeps_its_place_among_seeks(topic, member_of, coordinator, then, offset):
+@pytest.mark.parametrize(("then", "offset"), [("seeks and commits", 1), ("seeks to the commit", 0)])
+async def test_a_seek_withdraws_a_postponed_commit(topic, member_of, coordinator, then, offset):
     topic(records=5)
     async with member_of(enable_auto_commit=False) as consumer:
         consumer.subscribe(["t"])

@@ -1,22 +1,21 @@
-"""What `run` and `batch` share: commits from within, lost outputs, and room in the producers."""
+"""What `run`, `batch` and `async for` share: commits from within, lost outputs, and room in the producers."""
 
 from __future__ import annotations
 
 import asyncio
-import sys
 from contextlib import suppress
 from random import Random
 
 import pytest
 
-from raftkafka.client import ApiError, BufferFullError, Producer, RecordsLostError, TopicPartition, losses
+from raftkafka.client import ApiError, BufferFullError, Producer, RecordsLostError, TopicPartition, outputs
 from tests.support.waiting import eventually
 from tests.unit.client.consumer.group.reading import T0, committed, refuse_outputs
 
 T1 = TopicPartition("t", 1)
 
 
-@pytest.fixture(params=["run", "batch"])
+@pytest.fixture(params=["run", "batch", "async for"])
 def read(request):
     """`await read(consumer, handle, last)` handles one record at a time, up to the offset `last`."""
 
@@ -35,7 +34,16 @@ def read(request):
 
         await consumer.run(handle_until_last)
 
-    return in_a_run if request.param == "run" else in_batches
+    async def in_a_loop(consumer, handle, last) -> None:
+        async for record in consumer:
+            await handle(record)
+            if record.offset == last:
+                break
+        consumer.pause(T0)
+        await consumer.poll()  # the last record is done
+        consumer.resume(T0)
+
+    return {"run": in_a_run, "batch": in_batches, "async for": in_a_loop}[request.param]
 
 
 @pytest.fixture
@@ -46,7 +54,7 @@ async def manual(topic, member_of):
         yield made
 
 
-async def test_a_commit_includes_the_own_record_for_good_and_inspects_no_frame(manual, coordinator, read, monkeypatch):
+async def test_a_commit_includes_the_own_record_for_good(manual, coordinator, read):
     async def handle(record) -> None:
         seen.append(record.offset)
         await manual.commit()
@@ -55,7 +63,6 @@ async def test_a_commit_includes_the_own_record_for_good_and_inspects_no_frame(m
             raise KeyError
 
     seen = []
-    monkeypatch.setattr("raftkafka.client.consumer.callers.sys", type("NoFrames", (), {"exception": sys.exception}))
     with suppress(KeyError):
         await read(manual, handle, 4)
     await read(manual, handle, 4)
@@ -76,30 +83,37 @@ async def test_a_commit_in_an_except_block_counts_when_the_record_is_finished(ma
     assert committed(coordinator) == 3
 
 
-@pytest.mark.parametrize(
-    ("error", "then", "offset"),
-    [(KeyError, "reads", 1), (KeyError, "ends", 1), (KeyError, "fails", 0), (SystemExit, "ends", 0)],
-)
-async def test_a_commit_before_an_error_that_is_raised_again_counts_if_the_program_goes_on(
-    manual, coordinator, read, error, then, offset
+@pytest.mark.parametrize("then", ["reads", "ends"])
+@pytest.mark.parametrize("error", [KeyError, SystemExit])
+@pytest.mark.parametrize("through", ["a call", "shield", "a task", "a thread"])
+async def test_a_commit_in_a_finally_block_leaves_out_the_record_that_fails(
+    manual, coordinator, read, through, error, then
 ):
+    async def commit() -> None:
+        await manual.commit()
+
     async def handle(record) -> None:
         seen.append(record.offset)
-        if len(seen) == 1:
-            try:
+        try:
+            if seen == [0, 1]:
                 raise error
-            except error:
-                await manual.commit()
-                raise
+        finally:
+            if through == "a thread":
+                await asyncio.to_thread(lambda: asyncio.run_coroutine_threadsafe(manual.commit(), loop).result())
+            elif through == "a task":
+                await asyncio.create_task(commit())
+            else:
+                await (asyncio.shield(manual.commit()) if through == "shield" else manual.commit())
 
-    seen = []
+    seen, loop = [], asyncio.get_running_loop()
     with suppress(error):
-        await read(manual, handle, 1)
+        await read(manual, handle, 2)
+    assert committed(coordinator) == 1
     if then == "reads":
-        await read(manual, handle, 1)
-        assert seen == [0, 1]
-    await manual.__aexit__(*([None] * 3 if then == "ends" else (KeyError, KeyError(), None)))
-    assert committed(coordinator) == offset
+        await read(manual, handle, 2)
+        assert seen == [0, 1, 1, 2]
+    await manual.stop()
+    assert committed(coordinator) == (3 if then == "reads" else 1)
 
 
 async def test_a_task_of_an_earlier_record_does_not_commit_the_present_one(manual, coordinator, read):
@@ -206,6 +220,7 @@ async def test_a_run_repeats_what_followed_a_seek_also_if_the_loss_was_not_raise
     assert "reading begins at the last commit, because 1 record was not acknowledged" in caplog.text
 
 
+@pytest.mark.parametrize("read", ["run", "batch"], indirect=True)
 @pytest.mark.parametrize("group", ["g", None])
 async def test_reading_waits_for_room_in_the_producer(cluster, topic, member_of, read, group):
     async def handle(record) -> None:
@@ -235,7 +250,7 @@ async def test_each_running_handler_may_overdraw_the_buffer_within_a_limit(clust
             consumer.drain()
         await barrier.wait()
 
-    monkeypatch.setattr(losses, "OVERDRAFT_BYTES", 5_000)
+    monkeypatch.setattr(outputs, "OVERDRAFT_BYTES", 5_000)
     topic(partitions=3, records=1)
     cluster.add_topic("out", 1)
     barrier = asyncio.Barrier(3)

@@ -1,0 +1,76 @@
+"""Tells a coroutine method which code has called it. Layer 3.
+
+`asyncio.wait_for`, `shield` and `gather` run a coroutine in a task of their own, which does not see the exception that
+the caller is handling. So the caller is noted at the call, before the coroutine runs.
+"""
+
+from __future__ import annotations
+
+import inspect
+import sys
+from asyncio import Task, current_task
+from collections.abc import Callable, Coroutine
+from functools import partial, wraps
+from threading import Thread, current_thread
+from typing import Any, NamedTuple, Protocol, TypeVar, cast
+
+_Method = TypeVar("_Method", bound=Callable[..., Coroutine[Any, Any, Any]])
+
+
+class CallSite(NamedTuple):
+    """The task that calls, or the thread if it runs no task, and the exception that this code is handling."""
+
+    runner: Task[Any] | Thread
+    exception: BaseException | None
+
+    @classmethod
+    def here(cls) -> CallSite:
+        try:
+            task = current_task()
+        except RuntimeError:  # no event loop runs in this thread
+            task = None
+        return cls(task or current_thread(), sys.exception())
+
+    def is_failing(self, earlier: BaseException | None) -> bool:
+        """Whether the code handles an exception, other than the one that it was handling `earlier`."""
+        return self.exception is not None and self.exception is not earlier
+
+
+class _Called(Protocol):
+    _call_site: CallSite | None
+
+    def _watch_caller(self) -> None: ...
+
+
+def notes_call_site(method: _Method) -> _Method:
+    """For a coroutine method, which must take `self._call_site` before it first waits."""
+
+    def call(self: _Called, /, *arguments: Any, **options: Any) -> Coroutine[Any, Any, Any]:
+        return _called_from(CallSite.here(), self, partial(method, self, *arguments, **options))
+
+    return _in_place_of(method, call)
+
+
+def notes_reader(method: _Method) -> _Method:
+    """Like `notes_call_site`, for a method that returns records. What the caller sends are their outputs."""
+    noted = notes_call_site(method)
+
+    def call(self: _Called, /, *arguments: Any, **options: Any) -> Coroutine[Any, Any, Any]:
+        self._watch_caller()
+        return noted(self, *arguments, **options)
+
+    return _in_place_of(method, call)
+
+
+def _in_place_of(method: _Method, call: Callable[..., Coroutine[Any, Any, Any]]) -> _Method:
+    """Make `call` pass for a coroutine function, because frameworks and mocks ask whether to await the result."""
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(call)
+    else:
+        call.__code__ = call.__code__.replace(co_flags=call.__code__.co_flags | inspect.CO_COROUTINE)
+    return cast(_Method, wraps(method)(call))
+
+
+async def _called_from(site: CallSite, called: _Called, work: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
+    called._call_site = site
+    return await work()
