@@ -1,30 +1,27 @@
-"""Programs that are drawn from a seed: they read orders, send bills, commit, fail and catch errors in many ways.
+"""Programs that are drawn from a seed: they read orders, and send, commit, fail and catch errors in any nesting.
 
 The file uses only public names, so that earlier releases run it too. `python generated.py SERVERS` reads a list of
-`Program`s as JSON, runs them one after the other, and prints the events of each. No event depends on timing.
+`Program`s (see `drawing.py`) as JSON, runs them one after the other, and prints the events of each.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import json
 import logging
 import sys
 import threading
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
-from random import Random
+from itertools import count
+from types import SimpleNamespace
 
-from raftkafka import client
-from raftkafka.client import ApiError, Consumer, Producer, TopicPartition
+from raftkafka.client import Admin, ApiError, BlockingProducer, Consumer, Producer, TopicPartition
 
-ORDERS = TopicPartition("orders", 0)
-LAST = 5
-"""A program stops after the read that has this offset."""
-BACKLOG = 12
-"""The topic has so many orders that no read waits."""
+DELIVERIES = 6
+"""A program stops after its handler, block or loop has received records so many times."""
 HANGS_S = 60
-POLLS = ("async for", "poll", "poll in a function")
 
 
 class InvalidOrderError(Exception):
@@ -32,255 +29,242 @@ class InvalidOrderError(Exception):
 
 
 @dataclass
-class Program:
-    name: str
-    """Its group, and the key of its bills."""
-    reads: str
-    size: int
-    reads_in: str
-    commits: str
-    auto_commit_ms: int | None
-    sends: str
-    catches: str
-    stops: str
-    faults: dict[str, str]
-    """What happens, once, at each of these moments."""
+class Delivery:
+    """What one call of a handler, one block or one round of a loop has received."""
 
-    @property
-    def polls(self) -> bool:
-        return self.reads in POLLS
-
-    @classmethod
-    def draw(cls, name: str, random: Random) -> Program:
-        reads = random.choice([*POLLS, "poll", "batch", "batch", "run", "run in threads"])
-        is_threaded = reads == "run in threads"
-        commits = random.choice(
-            ["never", "positions", "offsets", "in finally", *["transaction"] * 2 * (not is_threaded)]
-        )
-        catches = ["nothing", "each read", "each read", "each record"]
-        if commits != "transaction":
-            catches += ["commits and raises", *["each read, and commits"] * 2 * (reads in POLLS)]
-        moments = ["before the bill", "after the bill", "output", *["after the commit"] * 2 * (commits != "never")]
-        faults = {}
-        for _ in range(random.choice([0, 1, 1, 1, 2, 3])):
-            moment = random.choice(moments)
-            kind = "refused" if moment == "output" else random.choice([*["error"] * 4, "exit", "cancellation"])
-            faults[f"{moment} {random.randint(0, LAST)}"] = kind
-        # How soon an automatic commit meets a refused output depends on timing.
-        intervals = [60_000, *[1] * ("refused" not in faults.values()), *[None] * (commits != "never")]
-        return cls(
-            name=name,
-            reads=reads,
-            size=random.randint(1, 4),
-            reads_in=random.choice(["main", "a function", "a function", "a task"]),
-            commits=commits,
-            auto_commit_ms=None if commits == "transaction" else random.choice(intervals),
-            sends="blocking" if is_threaded else random.choice(["unawaited", "unawaited", "awaited", "from a thread"]),
-            catches=random.choice(catches),
-            stops=random.choice(["async with", "producer first", "finally"]),
-            faults=faults,
-        )
+    number: int
+    records: list
+    task: asyncio.Task | None
+    transaction: int | None = None
+    """The number of the transaction that its code has open."""
 
 
 class Execution:
-    """One run of a program. Each of the `events` is a list that begins with its kind."""
+    """One run of a program. Each of the `events` is a list that begins with its kind.
 
-    def __init__(self, program: Program, servers: str) -> None:
+    A step is a list of a method's name and its arguments. The method also gets the delivery that it works for, or None.
+    """
+
+    def __init__(self, program: SimpleNamespace, servers: str) -> None:
         self.program, self.servers = program, servers
         self.events: list[list] = []
-        self.faults = dict(program.faults)
-        self.open: list[int] = []
-        """The offsets of the last read that have neither a bill nor a dead letter."""
-        self.read_to = 0
-        self.is_over = threading.Event()
+        self.numbers = count()
+        self.delivered = 0
+        self.left_by_loop: Delivery | None = None
+        self.spanning: int | None = None
+        """The number of the open transaction that outlasts the deliveries."""
 
     async def main(self) -> None:
-        program = self.program
+        program, servers = self.program, self.servers
         self.loop, self.task = asyncio.get_running_loop(), asyncio.current_task()
-        self.consumer = consumer = Consumer(
-            self.servers,
+        self.one_transaction = asyncio.Lock()
+        self.consumer = Consumer(
+            servers,
             group_id=program.name,
             auto_offset_reset="earliest",
             enable_auto_commit=program.auto_commit_ms is not None,
             auto_commit_interval_ms=program.auto_commit_ms or 1,
             max_poll_records=program.size,
         )
-        settings = {"transactional_id": program.name} if program.commits == "transaction" else {}
-        self.producer = producer = Producer(self.servers, **settings)
+        self.producer, self.admin = Producer(servers), Admin(servers)
+        self.transactional = Producer(servers, transactional_id=program.name)
         async with AsyncExitStack() as stack:
-            stack.callback(self.is_over.set)
-            if program.sends == "blocking":
-                self.blocking = stack.enter_context(client.BlockingProducer(self.servers))
-            if program.stops == "finally":
-                await consumer.start()
-                await producer.start()
-                try:
-                    await self.serve()
-                finally:
-                    await consumer.stop()
-                    await producer.stop()
-            else:
-                for each in (consumer, producer)[:: 1 if program.stops == "async with" else -1]:
-                    await stack.enter_async_context(each)
-                await self.serve()
-
-    async def serve(self) -> None:
-        program, consumer = self.program, self.consumer
-        consumer.subscribe([ORDERS.topic])
-        try:
-            while self.read_to <= LAST:
-                try:
-                    if program.reads_in == "a task":
-                        await asyncio.create_task(self.step())
-                    elif program.reads_in == "main" and program.reads == "poll":
-                        await self.work((await consumer.poll(HANGS_S * 1000))[ORDERS])
-                    elif program.reads_in == "main" and program.reads == "async for":
-                        await self.work([await anext(consumer)])
-                    else:
-                        await self.step()
-                except (InvalidOrderError, ApiError) as error:
-                    if program.catches in ("nothing", "each record"):
-                        raise
-                    await self.recover(error)
-        except BaseException as error:
-            self.events.append(["leaves with", type(error).__name__])
-            raise
+            self.blocking = stack.enter_context(BlockingProducer(servers))
+            clients = [self.consumer, self.producer, self.transactional]
+            for each in (self.admin, *clients[:: 1 if program.stops_producers_first else -1]):
+                await stack.enter_async_context(each)
+            self.consumer.subscribe(["orders"])
+            if program.commits_periodically:
+                stack.callback(asyncio.create_task(self.commit_periodically()).cancel)
+            if program.transactions == "spanning":
+                await self.begin_spanning()
+            while self.delivered < DELIVERIES:
+                await self.take(program.around, None)
         self.events.append(["ends"])
 
-    async def recover(self, error: Exception) -> None:
-        program = self.program
-        if program.commits == "transaction" and program.polls and (self.open or isinstance(error, ApiError)):
-            await self.consumer.seek_to_committed()
-            self.read_to = 0
-        elif program.catches == "each read, and commits" and isinstance(error, InvalidOrderError):
-            await self.give_up(self.open)
-            await self.commit(by="main")
+    async def commit_periodically(self) -> None:
+        while True:
+            with suppress(ApiError):
+                await self.consumer.commit()
+            await asyncio.sleep(0.002)
 
-    async def step(self) -> None:
-        consumer = self.consumer
+    async def take(self, steps: list[list], delivery: Delivery | None) -> None:
+        for name, *arguments in steps:
+            await getattr(self, name)(delivery, *arguments)
+
+    # Reading
+
+    async def read(self, _) -> None:
+        consumer, self.left_by_loop = self.consumer, None
         match self.program.reads:
             case "async for":
                 async for record in consumer:
-                    await self.work([record])
-                    if self.read_to > LAST:
+                    self.left_by_loop = delivery = await self.receive([record])
+                    await self.take(self.program.body, delivery)
+                    if self.delivered >= DELIVERIES or delivery.number == self.program.breaks_at:
                         break
-            case "poll":
-                await self.work((await consumer.poll(HANGS_S * 1000))[ORDERS])
-            case "poll in a function":
-                await self.work(await self.poll())
+                    self.left_by_loop = None
+                    self.events.append(["returns", delivery.number])
             case "batch":
                 async with consumer.batch(HANGS_S * 1000) as records:
                     await self.work(records)
             case "run":
-                await consumer.run(self.handle)
+                await consumer.run(self.handle, concurrency=self.program.concurrency)
             case "run in threads":
-                await consumer.run(lambda record: asyncio.run(self.handle(record)))
+                await consumer.run(self.handle_in_thread, concurrency=self.program.concurrency)
 
-    async def poll(self) -> list:
-        return (await self.consumer.poll(HANGS_S * 1000))[ORDERS]
+    def handle_in_thread(self, record) -> None:
+        asyncio.run_coroutine_threadsafe(self.handle(record), self.loop).result()
 
     async def handle(self, record) -> None:
         await self.work([record])
-        if self.read_to > LAST:
+        if self.delivered >= DELIVERIES:
             self.consumer.drain()
 
-    async def work(self, records) -> None:
-        program, offsets = self.program, [each.offset for each in records]
-        self.open, self.read_to = list(offsets), offsets[-1] + 1
-        self.events.append(["reads", offsets])
-        if program.commits == "transaction":
-            try:
-                async with self.producer.transaction() as transaction:
-                    await self.bill_each(offsets)
-                    await transaction.send_positions(self.consumer)
-            except BaseException:
-                self.open = list(offsets)
-                self.events.append(["aborts", offsets])
-                raise
-            self.events.append(["commits", self.read_to, "at once"])
-        else:
-            try:
-                await self.bill_each(offsets)
-            except InvalidOrderError:
-                if program.catches == "commits and raises":
-                    await self.give_up(self.open)
-                    await self.commit()
-                raise
-            finally:
-                if program.commits == "in finally":
-                    await self.commit()
-            if program.commits == "positions":
-                await self.commit()
-        for offset in offsets:
-            await self.meet(f"after the commit {offset}")
+    async def work(self, records: list) -> None:
+        delivery = await self.receive(records)
+        await self.take(self.program.body, delivery)
+        self.events.append(["returns", delivery.number])
 
-    async def bill_each(self, offsets: list[int]) -> None:
-        for offset in offsets:
-            try:
-                await self.meet(f"before the bill {offset}")
-                await self.send("refusing" if self.faults.pop(f"output {offset}", None) else "bills", offset)
-                await self.meet(f"after the bill {offset}")
-            except InvalidOrderError:
-                if self.program.catches != "each record":
-                    raise
-                await self.give_up([offset])
+    async def receive(self, records: list) -> Delivery:
+        task = None if self.program.reads == "run in threads" else asyncio.current_task()
+        delivery = Delivery(self.delivered, records, task)
+        self.delivered += 1
+        self.events.append(["receives", delivery.number, [[each.partition, each.offset] for each in records]])
+        return delivery
+
+    # Exceptions
+
+    async def fail(self, delivery: Delivery, number: int, kind: str) -> None:
+        if delivery.number != number:
+            return
+        if kind == "error":
+            raise InvalidOrderError
+        if kind == "exit":
+            sys.exit(3)
+        self.task.cancel()
+        await asyncio.sleep(HANGS_S)
+
+    async def attempt(self, delivery, body: list, handler: list | None, raises_again: bool, cleanup: list) -> None:
+        try:
+            await self.take(body, delivery)
+        except (InvalidOrderError, ApiError):
+            if handler is None:
+                raise
+            await self.take(handler, delivery)
+            if raises_again:
+                raise
+        finally:
+            await self.take(cleanup, delivery)
+
+    # Sends
+
+    async def send(self, delivery: Delivery, how: str, refused_at: int | None) -> None:
+        """In an open transaction, the record is part of it. A refused record is lost, unless it is awaited."""
+        transaction = self.spanning if delivery.transaction is None else delivery.transaction
+        producer = self.producer if transaction is None else self.transactional
+        topic, number = "refusing" if delivery.number == refused_at else "bills", next(self.numbers)
+        if how == "beside the transaction":
+            transaction = None
+
+        def send(sender=producer):
+            future = sender.send(topic, b"%d" % number, key=self.program.name.encode())
+            self.events.append(["sends", delivery.number, number, transaction])
+            return future
+
+        async def send_in_task() -> None:
+            send()
+
+        def send_in_thread() -> None:
+            if transaction is None:
+                send(self.blocking)
             else:
-                self.finish(offset)
-            if self.program.commits == "offsets":
-                await self.on_loop(self.consumer.commit({ORDERS: offset + 1}))
-                self.events.append(["commits", offset + 1, "at once"])
+                asyncio.run_coroutine_threadsafe(send_in_task(), self.loop).result()
 
-    async def give_up(self, offsets: list[int]) -> None:
-        for offset in list(offsets):
-            await self.send("dead-letters", offset)
-            self.finish(offset)
+        match how:
+            case "awaited":
+                future = send()
+                try:
+                    await future
+                except ApiError:
+                    self.events.append(["sees the failure", number])
+                    raise
+            case "in a task without context":
+                await self.loop.create_task(send_in_task(), context=contextvars.Context())
+            case "in to_thread":
+                await asyncio.to_thread(send_in_thread)
+            case "in an executor":
+                await self.loop.run_in_executor(None, send_in_thread)
+            case "in a thread that blocks the loop" if transaction is None:
+                (thread := threading.Thread(target=send_in_thread)).start()
+                thread.join()
+            case "beside the transaction":
+                send(self.producer)
+            case _:
+                send()
 
-    def finish(self, offset: int) -> None:
-        self.open.remove(offset)
-        self.events.append(["finishes", offset])
+    # Commits
 
-    async def send(self, topic: str, offset: int) -> None:
-        def send_and_wait() -> None:
-            asyncio.run_coroutine_threadsafe(self.producer.send_and_wait(topic, value, key=key), self.loop).result()
+    async def commit(self, delivery: Delivery | None, how: str) -> None:
+        async def commit_in_task() -> None:
+            await consumer.commit()
 
-        key, value, sends = self.program.name.encode(), b"%d" % offset, self.program.sends
-        self.events.append(["sends", topic, offset])
-        if sends == "from a thread":
-            await asyncio.to_thread(send_and_wait)
+        consumer, is_failing = self.consumer, sys.exception() is not None
+        if how == "of offsets" and delivery is not None and not is_failing:
+            self.events.append(["commits", delivery.number, None])
+            await consumer.commit(
+                {TopicPartition("orders", each.partition): each.offset + 1 for each in delivery.records}
+            )
+        elif how == "in a task":
+            await asyncio.create_task(commit_in_task())
+        elif how == "in a thread":
+            await asyncio.to_thread(lambda: asyncio.run_coroutine_threadsafe(consumer.commit(), self.loop).result())
         else:
-            sent = (self.blocking if sends == "blocking" else self.producer).send(topic, value, key=key)
-            if sends == "awaited":
-                await sent
+            current = delivery or self.left_by_loop
+            if current is not None and current.task is asyncio.current_task() and not is_failing:
+                self.events.append(["commits", current.number, None])
+            await (asyncio.shield(consumer.commit()) if how == "shielded" else consumer.commit())
 
-    async def commit(self, by: str | None = None) -> None:
-        error = sys.exception()
-        await self.on_loop(self.consumer.commit())
-        if error is None:
-            self.events.append(["commits", self.read_to, "at once"])
-        elif isinstance(error, Exception):
-            has_failed = self.program.polls and (by or self.program.reads_in) == "a task"
-            self.events.append(["commits", self.read_to, "at the next read" if has_failed else "when it goes on"])
+    async def look(self, _) -> None:
+        """What the group has stored now is what a crash would leave."""
+        stored = await self.admin.list_consumer_group_offsets(self.program.name)
+        self.events.append(["looks", [[each.partition, place.offset] for each, place in stored.items()]])
 
-    def on_loop(self, call):
-        if asyncio.get_running_loop() is self.loop:
-            return call
-        return asyncio.wrap_future(asyncio.run_coroutine_threadsafe(call, self.loop))
+    # Transactions
 
-    async def meet(self, moment: str) -> None:
-        match self.faults.pop(moment, None):
-            case "error":
-                raise InvalidOrderError
-            case "exit":
-                sys.exit(3)
-            case "cancellation":
-                self.loop.call_soon_threadsafe(self.task.cancel)
-                if asyncio.get_running_loop() is not self.loop:
-                    self.is_over.wait(HANGS_S)
-                    raise asyncio.CancelledError
-                await asyncio.sleep(HANGS_S)
+    async def transaction(self, delivery: Delivery, body: list) -> None:
+        async with self.one_transaction, self.transactional.transaction():
+            delivery.transaction = number = next(self.numbers)
+            try:
+                await self.take(body, delivery)
+            finally:
+                delivery.transaction = None
+            self.events.append(["ends the transaction", number])
+
+    async def send_positions(self, delivery: Delivery) -> None:
+        number = self.spanning if delivery.transaction is None else delivery.transaction
+        if number is not None and self.program.auto_commit_ms is None:
+            kind = "commits" if sys.exception() is None else "commits while failing"
+            self.events.append([kind, delivery.number, number])
+            await self.transactional.transaction().send_positions(self.consumer)
+
+    async def begin_spanning(self) -> None:
+        await self.transactional.begin_transaction()
+        self.spanning = next(self.numbers)
+
+    async def end_spanning(self, delivery: Delivery, commits: list[int], aborts: int) -> None:
+        if delivery.number == aborts:
+            await self.transactional.abort_transaction()
+        elif delivery.number in commits:
+            self.events.append(["ends the transaction", self.spanning])
+            with suppress(ApiError):
+                await self.transactional.commit_transaction()
+        else:
+            return
+        await self.begin_spanning()
 
 
-def execute(program: Program, servers: str) -> list[list]:
+def execute(program: SimpleNamespace, servers: str) -> list[list]:
     execution = Execution(program, servers)
     try:
         asyncio.run(execution.main())
@@ -291,4 +275,4 @@ def execute(program: Program, servers: str) -> list[list]:
 
 if __name__ == "__main__":
     logging.disable(logging.CRITICAL)
-    print(json.dumps([execute(Program(**each), sys.argv[1]) for each in json.load(sys.stdin)]))
+    print(json.dumps([execute(SimpleNamespace(**each), sys.argv[1]) for each in json.load(sys.stdin)]))

@@ -1,122 +1,117 @@
-"""Runs generated programs with any release, and finds out from the cluster's logs what each has lost or repeated."""
+"""Runs generated programs with any release, and holds their stored offsets against the consumer's rule."""
 
 from __future__ import annotations
 
 import json
 import subprocess
 import sys
-from collections import Counter, defaultdict
-from dataclasses import asdict, dataclass, field
+from collections import defaultdict
+from dataclasses import asdict, dataclass
 from pathlib import Path
-from random import Random
 
 from raftkafka.client import BlockingProducer
 from raftkafka.group.records import OffsetRecord, decode
 from raftkafka.testing import BlockingCluster
 from tests.integration.client.endings import generated
-from tests.integration.client.endings.generated import BACKLOG, ORDERS, Program
+from tests.integration.client.endings.drawing import Program
+
+PARTITIONS = 2
+BACKLOG = 24
+"""Each partition has so many orders that no read waits."""
 
 
 @dataclass
 class Outcome:
-    """`outputs` are the stored bills and dead letters, and `history` has the offsets that the group has stored."""
+    """`bills` are the numbers of the stored sends, and `histories` the offsets that the group has stored."""
 
-    program: Program = field(compare=False)
+    program: Program
     events: list[list]
-    outputs: list[tuple[str, int]]
-    history: list[int] = field(compare=False)
-    committed: int
+    bills: set[int]
+    histories: list[list[int]]
 
-    def of_kind(self, kind: str) -> list[list]:
-        return [each[1:] for each in self.events if each[0] == kind]
+    def done(self, events: list[list]) -> set[tuple[int, int]]:
+        """The records that are done after these events, each as a partition and an offset."""
+        received = {each[1]: each[2] for each in events if each[0] == "receives"}
+        return {
+            tuple(place)
+            for at, (kind, *facts) in enumerate(events)
+            if kind in ("returns", "commits", "commits while failing") and self._counts(events, at)
+            for place in received[facts[0]]
+        }
 
-    def final_offsets(self):
-        """Yields each event with the offset that the program's own commits have made final before it."""
-        final, waiting = 0, {}
-        for event in self.events:
-            match event:
-                case ["commits", offset, "at once"]:
-                    final = max(final, offset)
-                case ["commits", offset, when]:
-                    waiting[when] = offset
-                case ["reads", _]:
-                    final = max([final, *waiting.values()])
-                case ["ends"]:
-                    final = max(final, waiting.get("when it goes on", 0))
-            yield event, final
+    def _counts(self, events: list[list], at: int) -> bool:
+        """Whether the delivery is done by this event, with all outputs that it has sent before."""
+        kind, delivery, transaction = [*events[at], None][:3]
+        ended = {None, *[each[1] for each in events if each[0] == "ends the transaction"]}
+        seen = {each[1] for each in events if each[0] == "sees the failure"}
+        sends = [each[2:] for each in events[:at] if each[:2] == ["sends", delivery]]
+        missing = [
+            (number, within)
+            for number, within in sends
+            if not (number in self.bills and within in ended) and not (number in seen and within is None)
+        ]
+        if transaction not in ended:
+            return False
+        # A transaction that sends again, and has the offsets, makes up for an aborted one.
+        has_stored = transaction is not None and any(
+            each[0] == "sends" and each[3] == transaction and each[2] in self.bills for each in events[:at]
+        )
+        if missing and has_stored:
+            return all(within not in (None, transaction) for _, within in missing)
+        return not missing and kind != "commits while failing"
 
-    @property
-    def final(self) -> int:
-        return max(final for _, final in self.final_offsets())
+    def passed(self) -> set[tuple[int, int]]:
+        """The records that a stored offset has passed while they were not done."""
+        last = ["looks", [[partition, max(each, default=0)] for partition, each in enumerate(self.histories)]]
+        events = [*self.events, last]
+        return {
+            place
+            for at, event in enumerate(events)
+            if event[0] == "looks"
+            for place in {(partition, each) for partition, end in event[1] for each in range(end)}
+            - self.done(events[:at])
+        }
 
-    @property
-    def undone(self) -> set[int]:
-        """The records that were read again behind a commit of the program, or that its next run would read again."""
-        again = {at for event, final in self.final_offsets() if event[0] == "reads" for at in event[1] if at < final}
-        return again | set(range(self.committed, self.final))
+    def repeated(self) -> set[tuple[int, int]]:
+        """The records that were received behind a stored offset."""
+        stored, found = {}, set()
+        for kind, *facts in self.events:
+            if kind == "looks":
+                stored = dict(facts[0])
+            elif kind == "receives":
+                found |= {(partition, offset) for partition, offset in facts[1] if offset < stored.get(partition, 0)}
+        return found
 
-    @property
-    def finished(self) -> Counter[int]:
-        """How often the work on each record was completed, and not aborted."""
-        counts, since_read = Counter(), []
-        for event in self.events:
-            match event:
-                case ["reads", _]:
-                    since_read = []
-                case ["finishes", offset]:
-                    counts[offset] += 1
-                    since_read.append(offset)
-                case ["aborts", _]:
-                    counts.subtract(since_read)
-        return +counts
-
-    @property
-    def skipped(self) -> set[int]:
-        """The committed records whose work is not complete, or has no stored output."""
-        return set(range(self.committed)) - (self.finished.keys() & {offset for _, offset in self.outputs})
-
-    @property
-    def lost(self) -> set[int]:
-        """These, and the records whose output was sent and is not stored."""
-        if self.program.commits == "transaction":
-            return self.skipped
-        sent = {tuple(each) for each in self.of_kind("sends")}
-        return self.skipped | {offset for _, offset in sent - set(self.outputs)}
-
-    @property
-    def repeated(self) -> set[int]:
-        """The records that came again, or would in the next run, although they were finished or committed."""
-        finished = self.finished
-        return self.undone | {offset for offset, count in finished.items() if count > 1 or offset >= self.committed}
+    def left_out(self) -> set[tuple[int, int]]:
+        """The records that automatic commits have not stored, although they were done and no output has failed."""
+        sent = {each[2] for each in self.events if each[0] == "sends"}
+        if self.program.auto_commit_ms is None or self.program.transactions == "spanning" or sent != self.bills:
+            return set()
+        return {place for place in self.done(self.events) if place[1] >= max(self.histories[place[0]], default=0)}
 
     def __str__(self) -> str:
-        return f"{self.program}\n  events {self.events}\n  outputs {self.outputs}\n  stored offsets {self.history}"
+        return f"{self.program}\n  events {self.events}\n  bills {self.bills}\n  stored offsets {self.histories}"
 
 
-def draw(seed: int, count: int) -> list[Program]:
-    return [Program.draw(f"program-{number}", Random(f"{seed} {number}")) for number in range(count)]
-
-
-def outcomes_of(programs: list[Program], python: Path | str = sys.executable) -> dict[str, Outcome]:
+def outcomes_of(programs: list[Program], python: Path | str = sys.executable) -> list[Outcome]:
     """Run the programs with the client that `python` imports, against a new cluster of today's code."""
-    with BlockingCluster(topics=[ORDERS.topic, "bills", "dead-letters"]) as cluster:
+    with BlockingCluster(topics={"orders": PARTITIONS, "bills": 1}) as cluster:
         cluster.create_topic("refusing", configs={"max.message.bytes": "1"})
         with BlockingProducer(cluster.bootstrap, linger_ms=60_000) as shop:
-            for _ in range(BACKLOG):
-                shop.send(ORDERS.topic, b"order")
+            for number in range(BACKLOG * PARTITIONS):
+                shop.send("orders", b"order", partition=number % PARTITIONS)
         command = [python, "-I", generated.__file__, cluster.bootstrap]
         given = json.dumps([asdict(each) for each in programs])
         ended = subprocess.run(command, input=given, capture_output=True, text=True, check=False)
         assert ended.returncode == 0, ended.stderr
-        outputs = defaultdict(list)
-        for record in [*cluster.records("bills"), *cluster.records("dead-letters")]:
-            outputs[record.key.decode()].append((record.topic, int(record.value)))
+        bills = defaultdict(set)
+        for record in cluster.records("bills"):
+            bills[record.key.decode()].add(int(record.value))
         histories = stored_offsets(cluster)
-    found = {}
-    for program, events in zip(programs, json.loads(ended.stdout), strict=True):
-        history = histories[program.name, ORDERS.partition]
-        found[program.name] = Outcome(program, events, sorted(outputs[program.name]), history, [0, *history][-1])
-    return found
+    return [
+        Outcome(each, events, bills[each.name], [histories[each.name, at] for at in range(PARTITIONS)])
+        for each, events in zip(programs, json.loads(ended.stdout), strict=True)
+    ]
 
 
 def stored_offsets(cluster: BlockingCluster) -> dict[tuple[str, int], list[int]]:
@@ -126,20 +121,3 @@ def stored_offsets(cluster: BlockingCluster) -> dict[tuple[str, int], list[int]]
         if isinstance(record := decode(each.key, each.value), OffsetRecord) and record.value is not None:
             histories[record.group_id, record.partition].append(record.value.offset)
     return histories
-
-
-def violations(outcome: Outcome) -> list[str]:
-    """The promises of the client's guide that the outcome breaks. No program seeks behind its commits."""
-    found = []
-    if outcome.history != sorted(outcome.history):
-        found.append("a committed offset has fallen")
-    if outcome.undone:
-        found.append("what the program has committed is processed again")
-    # A commit in a `finally` block is the program's word that it is done with a record that has failed.
-    given_up = set(range(outcome.final)) - outcome.finished.keys() if outcome.program.commits == "in finally" else set()
-    if not outcome.program.polls and outcome.skipped - given_up:
-        found.append("an input that run or batch has committed has no output")
-    # An exit in another task cancels the main one.
-    if (own := outcome.of_kind("leaves with")) and outcome.of_kind("raises") not in (own, [["SystemExit"]]):
-        found.append("another exception has replaced that of the program")
-    return found
