@@ -145,7 +145,7 @@ KEYS: Final = (
         "offsets.topic.replication.factor",
         "groups.offsets_topic_replication_factor",
         integer(1, 32_767),
-        "replication factor of `__consumer_offsets`; default: the number of voters, up to 3",
+        "replication factor of `__consumer_offsets`; default: 3, or the number of voters with fewer brokers",
     ),
     row(
         "offsets.topic.segment.bytes",
@@ -182,7 +182,7 @@ KEYS: Final = (
         "transaction.state.log.replication.factor",
         "transactions.topic_replication_factor",
         integer(1, 32_767),
-        "replication factor of `__transaction_state`; default: the number of voters, up to 3",
+        "replication factor of `__transaction_state`; default: 3, or the number of voters with fewer brokers",
     ),
     row(
         "transaction.state.log.min.isr",

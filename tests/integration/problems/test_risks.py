@@ -87,11 +87,16 @@ async def test_a_grown_cluster_protects_its_internal_topics(new_cluster, created
     for node_id, address in raft.items():
         settings = {"controller.quorum.voters": f"1@{raft[1]}", "controller.listener": f"CONTROLLER://{address}"}
         cluster.configure(node_id, settings)
-    cluster.start()
+    cluster.start(1)
+    await cluster.ready(1)
+    if created == "before":
+        async with Producer(cluster.place(1).address, transactional_id="payer") as producer:
+            await producer.init_transactions()
+        async with Admin(cluster.place(1).address) as admin:
+            await admin.list_consumer_group_offsets("billing")
+    cluster.start(2, 3)
     await cluster.ready()
     await cluster.create_topic("orders")
-    if created == "before":
-        await use_internal_topics(cluster)
     if way == "rk up":
         await _grow(cluster.places, {})
     else:
