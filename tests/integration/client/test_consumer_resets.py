@@ -54,7 +54,7 @@ def consumer_of(cluster, group_id, reset, **settings) -> Consumer:
 
 @pytest.mark.parametrize("group_id", [None, "shop"])
 @pytest.mark.parametrize("reset", ["earliest", "latest", "none"])
-async def test_a_recreated_topic_is_reported_and_follows_the_reset_policy(running, caplog, group_id, reset):
+async def test_a_recreated_topic_is_reported_and_read_from_its_beginning(running, caplog, group_id, reset):
     async with consumer_of(running, group_id, reset) as consumer:
         await read_all_and_pause(consumer)
         await recreate(running)
@@ -62,12 +62,9 @@ async def test_a_recreated_topic_is_reported_and_follows_the_reset_policy(runnin
         if reset == "none":
             with pytest.raises(ApiError, match="OFFSET_OUT_OF_RANGE"):
                 await anext(consumer)
-        elif reset == "earliest":
+        else:
             record = await anext(consumer)
             assert (record.offset, record.value) == (0, b"new")
-        else:
-            while await consumer.position(PRICES) != 15:
-                assert not await consumer.poll(10)
     assert "topic 'prices' was deleted and created again" in caplog.text
 
 
@@ -111,6 +108,24 @@ async def test_a_position_that_retention_has_overtaken_is_reported(running, capl
 
         await eventually(is_reset, "the position is reset")
     [warning] = [each for each in caplog.messages if "offset 2 of prices-0 is out of range" in each]
+    assert words in warning
+
+
+@pytest.mark.parametrize(("committed", "offset", "words"), [(2, 5, "first record"), (12, 10, "skips")])
+async def test_a_group_whose_offset_was_deleted_reads_the_records_that_are_left(
+    running, caplog, committed, offset, words
+):
+    async with Admin(running.bootstrap) as admin, consumer_of(running, "shop", "latest") as consumer:
+        await consumer.commit({PRICES: committed})
+        await admin.delete_records({PRICES: 5})
+        consumer.assign([PRICES])
+
+        async def is_reset():
+            return await consumer.position(PRICES) != committed
+
+        await eventually(is_reset, "the position is reset")
+        assert await consumer.position(PRICES) == offset
+    [warning] = [each for each in caplog.messages if f"offset {committed} of prices-0 is out of range" in each]
     assert words in warning
 
 
