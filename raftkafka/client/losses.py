@@ -78,6 +78,10 @@ class Losses:
         note_loss(ending, error)
 
     @property
+    def is_empty(self) -> bool:
+        return not self._losses
+
+    @property
     def has_unseen(self) -> bool:
         return any(each.count for each in self._losses)
 

@@ -29,7 +29,7 @@ class CallSite(NamedTuple):
             task = current_task()
         except RuntimeError:  # no event loop runs in this thread
             task = None
-        return cls(task or current_thread(), sys.exception())
+        return tuple.__new__(cls, (task or current_thread(), sys.exception()))  # the constructor is a Python function
 
     def is_failing(self, earlier: BaseException | None) -> bool:
         """Whether the code handles an exception, other than the one that it was handling `earlier`."""
@@ -53,11 +53,10 @@ def notes_call_site(method: _Method) -> _Method:
 
 def notes_reader(method: _Method) -> _Method:
     """Like `notes_call_site`, for a method that returns records. What the caller sends are their outputs."""
-    noted = notes_call_site(method)
 
     def call(self: _Called, /, *arguments: Any, **options: Any) -> Coroutine[Any, Any, Any]:
         self._watch_caller()
-        return noted(self, *arguments, **options)
+        return _called_from(CallSite.here(), self, partial(method, self, *arguments, **options))
 
     return _in_place_of(method, call)
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import logging
 from asyncio import Task
-from collections.abc import Collection, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Collection
+from contextlib import suppress
 from contextvars import ContextVar
 from typing import Final
 
@@ -93,17 +93,15 @@ class Current:
 class OpenBatch(Current):
     """The records of one `async with consumer.batch()`."""
 
-    __slots__ = ()
+    __slots__ = ("_token",)
 
-    @contextmanager
-    def block(self) -> Iterator[None]:
-        token = _BLOCKS.set((*_BLOCKS.get(), self))
+    def enter(self) -> None:
+        self._token = _BLOCKS.set((*_BLOCKS.get(), self))
         self.hand_out()
-        try:
-            yield
-        finally:
-            with suppress(ValueError):  # another task leaves the block
-                _BLOCKS.reset(token)
+
+    def leave(self) -> None:
+        with suppress(ValueError):  # another task leaves the block
+            _BLOCKS.reset(self._token)
 
     def of_caller(self) -> Collection[PartitionFetch]:
         return set(self._states) if self in _BLOCKS.get() else ()

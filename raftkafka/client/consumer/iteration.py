@@ -67,19 +67,21 @@ class Iteration(Current):
         return self
 
     async def __anext__(self) -> ConsumerRecord:
-        # Most records follow another of the same batch, and nothing else has changed.
-        if self._time() < self._slices.ends_at:
-            if (group := self._group) is None:
-                for record in self._rest:
-                    self._state.current_from = record[2]
-                    return record
-            elif not group.attention and (outputs := self._outputs).failed_at is None:
-                for record in self._rest:
-                    self._state.current_from = record[2]
-                    outputs.now = now = outputs.now + 1
-                    self._source._record_mark.set(now)
-                    return record
-        return await self._source._read_on(self)
+        if (record := self.following()) is None:
+            return await self._source._read_on(self)
+        if self._commits:
+            self._source._record_mark.set(self._outputs.now)
+        return record
+
+    def following(self) -> ConsumerRecord | None:
+        """The next record if it is in the same batch and nothing else has changed, as for most records."""
+        outputs, group = self._outputs, self._group
+        if self._time() < self._slices.ends_at and outputs.failed_at is None and (group is None or not group.attention):
+            for record in self._rest:
+                self._state.current_from = record[2]
+                outputs.now += 1
+                return record
+        return None
 
     def check_not_replaced(self) -> None:
         if self.is_replaced:

@@ -187,7 +187,8 @@ class Reading(Positions):
         self._begin_read(batch, reads_on=False)
         self._is_batch_open = True
         try:
-            await self._repeat_lost()
+            if self._has_failed or not self._outputs.losses.is_empty:
+                await self._repeat_lost()
             if outputs.is_crowded:
                 await outputs.flush()
             taken = await self._take_within(partial(self._take_records, max_records), timeout_ms)
@@ -195,12 +196,14 @@ class Reading(Positions):
             for partition, found in taken.items():
                 records += map(new_record, map(add, repeat(partition), found))
             outputs.handlers = 1
+            batch.enter()
             try:
-                with batch.block():
-                    yield records
+                yield records
             except BaseException:
                 self._has_failed = True
                 raise
+            finally:
+                batch.leave()
             batch.finish()
             await self._commit_postponed()
         finally:
@@ -218,6 +221,7 @@ class Reading(Positions):
             self._has_failed = True
 
     async def _repeat_lost(self) -> None:
+        """Only needed if the last read or an output has failed."""
         if self._group is not None and self._group.committer.may_have_to_repeat(after_failure=self._has_failed):
             await self._group.committer.repeat_lost(after_failure=self._has_failed)
         self._has_failed = False
@@ -291,17 +295,19 @@ class Reading(Positions):
     async def __anext__(self) -> ConsumerRecord:
         """Read on: the previous record is done, even if a loop has left it undone. Waits and raises like a loop."""
         iteration = self._current
-        if not self._running:
-            raise StopAsyncIteration
         if type(iteration) is not Iteration:
+            if not self._running:
+                raise StopAsyncIteration
             self._check_readable()
             iteration = Iteration(self, self._group, self._loop.time)
             self._begin_read(iteration, reads_on=True)
             iteration.is_shared = True
         elif not iteration.is_shared and iteration.receiver.runner is not asyncio.current_task():
             iteration.is_shared = True
+        if (record := iteration.following()) is not None:
+            return record
         iteration.has_begun = True
-        return await iteration.__anext__()
+        return await self._read_on(iteration)
 
     async def _read_on(self, iteration: Iteration) -> ConsumerRecord:
         if not self._running:
@@ -311,7 +317,8 @@ class Reading(Positions):
         self._watch_caller()
         self._begin_read(iteration, reads_on=iteration.has_begun)
         iteration.has_begun, iteration.is_replaced = True, False
-        await self._repeat_lost()
+        if self._has_failed or not self._outputs.losses.is_empty:
+            await self._repeat_lost()
         if self._loop.time() >= self._slices.ends_at:
             await self._slices.rest()
         while self._running:
@@ -342,7 +349,8 @@ class Reading(Positions):
         self._check_readable()
         poll = LastPoll(site, self._outputs, commits=self._group is not None)
         self._begin_read(poll, reads_on=True)
-        await self._repeat_lost()
+        if self._has_failed or not self._outputs.losses.is_empty:
+            await self._repeat_lost()
         if taken := await self._take_within(take, timeout_ms):
             poll.hand_out()
         return taken

@@ -443,6 +443,8 @@ class Producer(Transactional):
 
     def _count_among_outputs(self, records: Pending) -> None:
         """Consumers whose readers may have sent the records must wait for them before they commit."""
+        if self._transactions is None and records.watching == _watching():
+            return  # another handler of the same consumer has sent in this batch
         if outputs := self._outputs_here():
             records.watching = outputs
             records.belongs_to({each: each.now for each in outputs})
