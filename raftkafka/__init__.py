@@ -6,6 +6,6 @@ _process_one.protect()
 
 from raftkafka import _old_names  # noqa: E402
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 _old_names.install()

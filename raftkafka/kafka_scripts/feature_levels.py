@@ -15,7 +15,15 @@ from raftkafka.kafka_scripts.arguments import Parser
 from raftkafka.kafka_scripts.options import UsageError
 from raftkafka.model.features import KAFKA_FEATURES, METADATA_VERSION, SUPPORTED
 
-RELEASES: Final = {"0.1.0": 1, "0.2.0": 4, "0.3.0": 8, "0.4.0": 13, "0.5.0": 14, __version__: SUPPORTED.highest}
+RELEASES: Final = {
+    "0.1.0": 1,
+    "0.2.0": 4,
+    "0.3.0": 8,
+    "0.4.0": 13,
+    "0.5.0": 14,
+    "0.6.0": 17,
+    __version__: SUPPORTED.highest,
+}
 """The highest feature level of each release."""
 
 

@@ -12,7 +12,7 @@ from tests.support.archives import FROZEN, Archive
 from tests.support.rk import rk_async
 from tests.support.waiting import eventually
 
-LATER_RELEASES = ("aa6e1b9", "74cd462", "381ae1d")
+LATER_RELEASES = ("aa6e1b9", "74cd462", "381ae1d", "21cb830")
 
 
 @pytest.fixture(params=["461d662", *[pytest.param(each, marks=pytest.mark.release) for each in LATER_RELEASES]])

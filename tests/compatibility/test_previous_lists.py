@@ -20,15 +20,7 @@ EDITED = {
         for each in ("document", "exit code", *LATENCY_FIELDS)
     },
     "Admin.delete_topics(names)": "it also takes described topics",
-    "max.connection.creation.rate takes at least": "it also takes 0, as in Kafka",
-    "max.connections takes at least": "it also takes 0, as in Kafka",
-    "max.connections.per.ip takes at least": "it also takes 0, as in Kafka",
     "rk consume --isolation-level default": "it follows the output, so that no aborted record is printed unmarked",
-    "rk deploy --out": "it is optional now",
-    "rk deploy --out default": "it had no default, because it was required",
-    "rk topic alter --partitions": "it is optional now, because --replication-factor can take its place",
-    "rk worker --group": "it is optional now, because a module of tasks needs none",
-    "rk worker --topic": "it is optional now, because a module of tasks names its queues",
 }
 """Facts that were edited by hand since that release, such as a wider type, each with its reason."""
 

@@ -5,13 +5,11 @@ import subprocess
 import pytest
 
 from tests.compatibility.freeze import FILLS
-from tests.support.release import PREVIOUS_RELEASE, RELEASE_0_5_0, release
+from tests.support.release import PREVIOUS_RELEASE, release
 
 pytestmark = [pytest.mark.release, pytest.mark.timeout(900)]
 
-LACKING = {RELEASE_0_5_0: {"schedules"}}.get(PREVIOUS_RELEASE, set())
-"""The features that are newer than the previous release. Their programs first run with the next one."""
-FILLING = [f"fill_{name}" for name in FILLS if name not in LACKING]
+FILLING = [f"fill_{name}" for name in FILLS]
 
 
 @pytest.mark.parametrize("module", ["fill", *FILLING, "fill_unreadable", "traffic"])

@@ -31,13 +31,14 @@ from tests.support.release import (
     RELEASE_0_3_0,
     RELEASE_0_4_0,
     RELEASE_0_5_0,
+    RELEASE_0_6_0,
     HistoryMissingError,
     release,
 )
 from tests.support.rk import rk_async
 from tests.support.waiting import PATIENCE_S, eventually
 
-LEVELS = {FIRST_RELEASE: 1, RELEASE_0_3_0: 8, RELEASE_0_4_0: 13, RELEASE_0_5_0: 14}
+LEVELS = {FIRST_RELEASE: 1, RELEASE_0_3_0: 8, RELEASE_0_4_0: 13, RELEASE_0_5_0: 14, RELEASE_0_6_0: 17}
 """The feature level of the clusters that each release creates."""
 THERE_AND_BACK = [(node_id, back) for back in (False, True, False) for node_id in (1, 2, 3)]
 """Each step restarts a node, with the release if it goes back."""

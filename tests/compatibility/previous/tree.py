@@ -15,7 +15,6 @@ from pathlib import Path
 from typing import Final
 
 import raftkafka
-from tests.compatibility.previous.excuses import NOW_ASKING
 from tests.compatibility.previous.selection import Selection, has_tests, usable_in
 from tests.support.paths import ROOT
 from tests.support.plugins.home import without_profiles
@@ -65,11 +64,6 @@ def make_tree(tree: Path) -> dict[str, list[str]]:
     texts = {file: selection.text_of(file) for each in files.values() for file in each}
     for file, text in texts.items():
         file.write_text(text, encoding="utf-8")
-
-    for page, command in NOW_ASKING:
-        text = (tree / page).read_text(encoding="utf-8")
-        assert command in text, f"the previous release's {page} has no {command!r}"
-        (tree / page).write_text(text.replace(command, f"{command} --yes"), encoding="utf-8")
 
     shutil.copy(tree / "pyproject.toml", tree / PYTEST_SETTINGS)
     # A pytest that an old test starts takes the nearest settings, and needs the old markers too.

@@ -8,7 +8,7 @@ from tests.integration.client.endings.drawing import draw
 from tests.integration.client.endings.outcomes import Outcome, outcomes_of
 from tests.support.example_counts import examples
 from tests.support.plugins.seeds import SEED
-from tests.support.release import RELEASE_0_5_0, release
+from tests.support.release import RELEASE_0_6_0, release
 
 pytestmark = pytest.mark.timeout(1800)
 
@@ -23,5 +23,4 @@ def test_no_commit_passes_a_record_that_is_not_done():
 
 @pytest.mark.release
 def test_the_check_finds_the_faults_of_an_earlier_release():
-    programs = [each for each in draw(1, 200) if each.reads != "batch"]
-    assert any(each.passed() for each in outcomes_of(programs, release(RELEASE_0_5_0).python))
+    assert any(each.passed() for each in outcomes_of(draw(1, 100), release(RELEASE_0_6_0).python))
