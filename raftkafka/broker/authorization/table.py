@@ -153,14 +153,25 @@ def _check_schema_deletion(access: Access, request: DeleteSchemas, proceed: Proc
 
 
 def _check_scopes(access: Access, request: SyncScopes, proceed: Proceed) -> Outcome:
-    """Prefixes are parts of the names that these two rights list. A team may store the prefix of its own topics."""
+    """Prefixes are parts of the names that these two rights list.
+
+    A stored prefix stops the deletions of other files, so it needs the right to change what it covers.
+    """
     access.demand(_O.DESCRIBE)
     access.demand(_O.DESCRIBE_CONFIGS)
-    if (request.claimed or request.released) and not (
-        access.may(_O.CREATE, AclResourceType.TOPIC, request.prefix)
-        or access.may(_O.ALTER_CONFIGS, AclResourceType.TOPIC, request.prefix)
-        or access.may(_O.CREATE, AclResourceType.CLUSTER, CLUSTER_NAME)
-    ):
+
+    def on_prefix(operation: AclOperation, kind: AclResourceType) -> bool:
+        # No name contains a NUL, so the right to a single name is not enough.
+        return access.may(operation, kind, request.prefix) and access.may(operation, kind, f"{request.prefix}\0")
+
+    owns = {
+        "topics": on_prefix(_O.CREATE, AclResourceType.TOPIC)
+        or on_prefix(_O.ALTER_CONFIGS, AclResourceType.TOPIC)
+        or access.may(_O.CREATE, AclResourceType.CLUSTER, CLUSTER_NAME),
+        "groups": on_prefix(_O.ALTER_CONFIGS, AclResourceType.GROUP),
+        "quotas": access.may(_O.ALTER_CONFIGS, AclResourceType.CLUSTER, CLUSTER_NAME),
+    }
+    if not all(map(owns.get, (*request.claimed, *request.released))):
         access.demand(_O.ALTER)
     return proceed(request)
 

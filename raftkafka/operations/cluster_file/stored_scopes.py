@@ -16,7 +16,7 @@ from raftkafka.operations.cluster_file.scope import Prefixes
 from raftkafka.terminal.output import say
 
 _REFUSALS: Final = (ErrorCode.CLUSTER_AUTHORIZATION_FAILED, ErrorCode.INVALID_REQUEST, ErrorCode.POLICY_VIOLATION)
-_NEEDED_RIGHT: Final = "your user needs create or alter-configs on the topics of that prefix, or alter on the cluster"
+_NEEDED_RIGHT: Final = "your user may not change all that it covers"
 
 
 async def stored_prefixes(admin: Admin) -> Prefixes | None:
@@ -43,12 +43,16 @@ def updates(wanted: Contents, stored: Prefixes) -> dict[str, tuple[list[str], li
 
 
 async def store_prefixes(admin: Admin, wanted: Contents, stored: Prefixes) -> None:
-    """A user whose ACLs name single topics owns no prefix, and may still apply a file. Raises ApiError."""
+    """Each section needs its own right. A user that lacks one may still apply a file. Raises ApiError."""
     for prefix, (claimed, released) in updates(wanted, stored).items():
-        try:
-            await admin.sync_scopes(prefix, claimed=claimed, released=released)
-        except ApiError as error:
-            if error.code not in _REFUSALS:
-                raise
-            why = _NEEDED_RIGHT if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED else error.message
-            say(f"the cluster does not record that this file owns the prefix {prefix}: {why}")
+        refused: dict[str, list[str]] = {}
+        for section in (*claimed, *released):
+            try:
+                await admin.sync_scopes(prefix, **{"claimed" if section in claimed else "released": [section]})
+            except ApiError as error:
+                if error.code not in _REFUSALS:
+                    raise
+                why = _NEEDED_RIGHT if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED else error.message
+                refused.setdefault(why, []).append(section)
+        for why, sections in refused.items():
+            say(f"the cluster does not record that this file owns the prefix {prefix} in {', '.join(sections)}: {why}")

@@ -5,7 +5,9 @@ from __future__ import annotations
 import json
 import subprocess
 
-from raftkafka.client import Admin
+import pytest
+
+from raftkafka.client import Admin, ApiError
 from tests.support.nodes.security import AUTHORIZER
 from tests.support.rk import command, rk
 from tests.support.waiting import eventually
@@ -148,3 +150,27 @@ version: 1
     assert apply("shop., except: shop.pay.", "").stdout == "Nothing to change.\n"
     assert apply("[shop., shop.pay.]", "shop.pay.in: {}").stdout == "Nothing to change.\n"
     assert apply("shop.", "").stdout.startswith("- topic shop.pay.in")
+
+
+async def test_a_team_cannot_keep_the_operators_from_deleting_what_it_may_not_change(new_cluster):
+    cluster = new_cluster(1, {"authorizer.class.name": AUTHORIZER, "allow.everyone.if.no.acl.found": "true"})
+    cluster.start()
+    await cluster.ready()
+    at = "--bootstrap-server", cluster.bootstrap, "--timeout-ms", 60_000
+    rights = """\
+acls:
+  - {principal: 'User:ANONYMOUS', allow: [describe, describe-configs], cluster: true}
+  - {principal: 'User:ANONYMOUS', allow: all, topic: shop., prefixed: true}
+  - {principal: 'User:ANONYMOUS', allow: all, topic: pay}
+  - {principal: 'User:other', allow: all, topic: '*'}
+version: 1
+"""
+    rk("apply", "-", *at, "--allow-lockout", stdin=rights)
+    team = "{scope: {prefixes: shop.}, topics: {}, users: {}, acls: [], quotas: [], version: 1}"
+    assert (
+        "owns the prefix shop. in users, acls, quotas:" in rk("apply", "-", *at, "--keep-unlisted", stdin=team).stderr
+    )
+    async with Admin(cluster.bootstrap) as admin:
+        with pytest.raises(ApiError, match="CLUSTER_AUTHORIZATION_FAILED"):
+            await admin.sync_scopes("pay", claimed=["topics"])  # it would also cover payroll
+        assert [(each.section, each.prefix) for each in await admin.sync_scopes()] == [("topics", "shop.")]

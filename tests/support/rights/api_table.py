@@ -356,12 +356,17 @@ api(compiled_code.DescribeCompiledCode(), DESCRIBES)
 api(node_files.CheckNodeFiles(), DESCRIBES)
 api(scram.CheckPasswords(proofs=(scram.PasswordProof(name="bob", mechanism=1),)), ALTERS)
 controller_api(scopes.SyncScopes(), DESCRIBES, "DESCRIBE_CONFIGS CLUSTER")
-for request in (
-    scopes.SyncScopes(prefix=FIRST, claimed=("topics",)),
-    scopes.SyncScopes(prefix=FIRST, released=("acls",)),
+for request, owns in (
+    (
+        scopes.SyncScopes(prefix=FIRST, claimed=("topics",)),
+        " or CREATE CLUSTER or CREATE TOPIC * or ALTER_CONFIGS TOPIC *",
+    ),
+    (scopes.SyncScopes(prefix=FIRST, released=("groups",)), " or ALTER_CONFIGS GROUP *"),
+    (scopes.SyncScopes(prefix=FIRST, claimed=("quotas",)), " or ALTER_CONFIGS CLUSTER"),
+    (scopes.SyncScopes(prefix=FIRST, claimed=("topics", "users")), ""),
+    (scopes.SyncScopes(prefix=FIRST, released=("acls",)), ""),
 ):
-    OWNS = "ALTER CLUSTER or CREATE CLUSTER or CREATE TOPIC first or ALTER_CONFIGS TOPIC first"
-    controller_api(request, DESCRIBES, "DESCRIBE_CONFIGS CLUSTER", OWNS)
+    controller_api(request, DESCRIBES, "DESCRIBE_CONFIGS CLUSTER", f"ALTER CLUSTER{owns}")
 api(problems.DescribeProblems(with_names=False), DESCRIBES)
 api(replicas.DescribeReplicas(), DESCRIBES)
 api(tiers.DescribeTiers(topics=None), DESCRIBES)
