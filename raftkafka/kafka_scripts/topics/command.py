@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NoReturn
 
 from raftkafka.kafka_scripts.entry import BOOTSTRAP_SERVER, COMMAND_CONFIG, run_async, start, tool
 from raftkafka.kafka_scripts.options import Option, Parsed, UsageError
-from raftkafka.kafka_scripts.topic_filter import matching
+from raftkafka.kafka_scripts.topic_filter import matching, pattern_of
 from raftkafka.terminal.output import one_line
 
 if TYPE_CHECKING:
@@ -271,7 +271,8 @@ def _matching(parsed: Parsed, names: Sequence[str]) -> list[str]:
     wanted = parsed.text("topic")
     if wanted is None:
         return list(names)
-    if (parsed.has("delete") or parsed.has("alter")) and all(why_illegal(it) is None for it in wanted.split(",")):
+    listed = pattern_of(wanted).pattern.split("|")
+    if (parsed.has("delete") or parsed.has("alter")) and all(why_illegal(each) is None for each in listed):
         # Kafka takes a dot for a wildcard, so that deleting "orders.v1" also deletes "orders-v1".
         wanted = wanted.replace(".", r"\.")
     return matching(wanted, names)

@@ -101,7 +101,8 @@ async def test_a_dot_in_a_name_is_no_wildcard_in_a_change(cli, shared_single):
     await topics("--alter", "--topic", "orders.v1", "--partitions", "2")
     assert [len((await shared_single.topic(each)).partitions) for each in ("orders.v1", "orders-v1")] == [2, 1]
     await topics("--delete", "--topic", "orders.v1")
-    await topics("--delete", "--topic", "orders.v1", code=1)
+    for gone in ("orders.v1", "old, orders.v1", "old|orders.v1", "'orders.v1'"):
+        await topics("--delete", "--topic", gone, code=1)
     assert (await topics("--list", "--topic", "orders.v1")).stdout.split() == ["orders-v1", "ordersxv1"]
     await topics("--delete", "--topic", "orders.*")
     assert (await topics("--list", "--topic", "orders.*")).stdout.split() == []
