@@ -18,6 +18,7 @@ from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.api.cluster import DescribeCluster
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
+from raftkafka.model.api.scram import AlterUserScramCredentials, ScramDeletion
 from raftkafka.model.errors import ErrorCode, LoginRefusedError, LoginUndecidedError
 from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.ports.probe import NullProbe
@@ -447,3 +448,16 @@ def test_requests_outside_a_session_are_audited(connect, audited):
         ("refused", "User:alice", "its login has expired"),
         ("login refused", "User:ANONYMOUS", "the listener does not offer the mechanism 'GSSAPI'"),
     ]
+
+
+@pytest.mark.parametrize(("deleted", "stays"), [("alice", True), ("bob", False)])
+def test_only_the_connection_that_deletes_its_own_user_outlives_it(monkeypatch, deleted, stays):
+    monkeypatch.setattr(Wire, "dispatch", lambda self, *_: self.wait())
+    monkeypatch.setattr(ClientLogins, "is_deleted", lambda *_: True)
+    wire = Wire(NATIVE)
+    request = AlterUserScramCredentials(deletions=(ScramDeletion(name=deleted, mechanism=1),))
+    wire.handshake("PLAIN").authenticate(b"\0alice\0right").run().queue("request", request).run()
+    assert (len(wire.waits), wire.closed) == (1, False)
+    wire.loop.call_soon(wire.connection.end_deleted_login, {"alice"})
+    assert wire.run().closed is not stays
+    wire.end()
