@@ -86,6 +86,7 @@ async def outdated(admin: Admin, users: Mapping[str, User], passwords: Passwords
         say(f"{counted(len(readable), 'password')} cannot be compared: {why}")
         return set()
     say(f"{counted(len(readable), 'password')} cannot be compared, and must be set again: {why}")
+    say("a user without password-file, password-env or a file in --password-dir keeps its password")
     return unreadable | set(readable)
 
 

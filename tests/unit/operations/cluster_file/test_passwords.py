@@ -89,7 +89,8 @@ async def test_a_password_that_cannot_be_compared_is_set(tmp_path, capsys, code)
     asked = SimpleNamespace(differing_passwords=refuse), FROM_VARIABLE, sources(tmp_path, P="new")
     assert await outdated(*asked, only_compares=False) == {"u"}
     assert await outdated(*asked, only_compares=True) == set()
-    assert capsys.readouterr().err.count("1 password cannot be compared") == 2
+    said = capsys.readouterr().err
+    assert (said.count("1 password cannot be compared"), said.count("keeps its password")) == (2, 1)
 
 
 def test_a_source_is_read_once(tmp_path):
