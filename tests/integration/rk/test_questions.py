@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import pytest
@@ -125,6 +126,24 @@ def test_the_broker_spares_a_new_topic_that_the_command_has_not_seen(shell, monk
     done = rk_in_process(*line.split(), "--bootstrap-server", shell.servers, "--timeout-ms", "8000")
     assert (done.code, "UNKNOWN_TOPIC_ID" in done.err) == (1, True), done.err
     assert shell.values("t") == ["new"]
+
+
+def test_a_yes_does_not_cancel_a_record_of_a_schedule_that_was_created_again(shell, monkeypatch):
+    async def send_later():
+        async with Producer(shell.servers) as producer:
+            await producer.send("t", b"later", partition=0, delay=3_600)
+
+    def schedule_again():
+        shell.piped("topic delete __schedule.t")
+        with ThreadPoolExecutor() as pool:  # the command's event loop is running
+            pool.submit(asyncio.run, send_later()).result()
+
+    asyncio.run(send_later())
+    answer_after(monkeypatch, schedule_again)
+    line = "schedule cancel t --partition 0 --offset 0"
+    done = rk_in_process(*line.split(), "--bootstrap-server", shell.servers)
+    assert (done.code, "__schedule.t was deleted and created again" in done.err) == (1, True), done.err
+    assert "1 waiting record" in shell.declined("topic delete __schedule.t")
 
 
 def test_a_yes_does_not_apply_to_an_acl_that_was_added_meanwhile(new_cluster, monkeypatch):
