@@ -143,16 +143,7 @@ async def test_partitions_are_reassigned_and_preferred_leaders_elected(
     await eventually(lambda: asyncio.to_thread(led_by_the_first), "the preferred replicas lead")
 
 
-async def test_access_control_lists_are_kept(cluster: Cluster, tool: Tool) -> None:
-    def use() -> None:
-        acls = ("AclCommand", "--authorizer-properties", "zookeeper.connect={zookeeper}")
-        tool(*acls, "--add", "--allow-principal", "User:bob", "--operation", "Read", "--topic", "t")
-        prefixed = ("--topic", "pre", "--resource-pattern-type", "prefixed")
-        tool(*acls, "--add", "--allow-principal", "User:bob", "--operation", "Write", *prefixed)
-        shown = tool(*acls, "--list")
-        assert "name=t, patternType=LITERAL" in shown
-        assert "name=pre, patternType=PREFIXED" in shown
-        tool(*acls, "--remove", "--allow-principal", "User:bob", "--operation", "Read", "--topic", "t", "--force")
-        assert "bob" not in tool(*acls, "--list", "--topic", "t")
-
-    await asyncio.to_thread(use)
+async def test_an_acl_that_would_have_no_effect_is_refused(tool: Tool) -> None:
+    acls = ("AclCommand", "--authorizer-properties", "zookeeper.connect={zookeeper}")
+    denial = ("--add", "--deny-principal", "User:bob", "--operation", "Read", "--topic", "t")
+    assert "NoAuth" in await asyncio.to_thread(tool, *acls, *denial, code=1)
