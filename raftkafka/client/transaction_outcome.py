@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from contextvars import copy_context
+from collections.abc import Awaitable, Callable
 from typing import Protocol
+
+from raftkafka.client.types import TransactionalWriter
 
 
 class TransactionWatcher(Protocol):
@@ -14,11 +16,10 @@ class TransactionWatcher(Protocol):
 
 
 class TransactionOutcome:
-    """`context` is that of the code that has begun the transaction."""
-
     def __init__(self) -> None:
-        self.context = copy_context()
         self.watchers: list[TransactionWatcher] = []
+        self.late_offsets: list[Callable[[TransactionalWriter, float], Awaitable[bool]]] = []
+        """Commits of offsets that must wait until all records are sent, as `Transactions.send_offsets` takes them."""
         self._is_commit_sent = False
 
     def commit_sent(self) -> None:
@@ -29,6 +30,6 @@ class TransactionOutcome:
 
     def end(self, *, is_committed: bool) -> None:
         """An outcome that the producer will never learn counts as an abort: a repeat is better than a loss."""
-        watchers, self.watchers = self.watchers, []
+        watchers, self.watchers, self.late_offsets = self.watchers, [], []
         for each in watchers:
             each.on_end(is_committed=is_committed)

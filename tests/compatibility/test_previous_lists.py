@@ -20,6 +20,7 @@ EDITED = {
         for each in ("document", "exit code", *LATENCY_FIELDS)
     },
     "Admin.delete_topics(names)": "it also takes described topics",
+    "Consumer.__anext__": "its annotation names the coroutine, because it notes its caller before that runs",
     "rk consume --isolation-level default": "it follows the output, so that no aborted record is printed unmarked",
 }
 """Facts that were edited by hand since that release, such as a wider type, each with its reason."""

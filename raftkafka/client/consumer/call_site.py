@@ -48,7 +48,7 @@ def notes_call_site(method: _Method) -> _Method:
     def call(self: _Called, /, *arguments: Any, **options: Any) -> Coroutine[Any, Any, Any]:
         return _called_from(CallSite.here(), self, partial(method, self, *arguments, **options))
 
-    return _in_place_of(method, call)
+    return cast(_Method, wraps(method)(as_coroutine_function(call)))
 
 
 def notes_reader(method: _Method) -> _Method:
@@ -58,16 +58,16 @@ def notes_reader(method: _Method) -> _Method:
         self._watch_caller()
         return _called_from(CallSite.here(), self, partial(method, self, *arguments, **options))
 
-    return _in_place_of(method, call)
+    return cast(_Method, wraps(method)(as_coroutine_function(call)))
 
 
-def _in_place_of(method: _Method, call: Callable[..., Coroutine[Any, Any, Any]]) -> _Method:
-    """Make `call` pass for a coroutine function, because frameworks and mocks ask whether to await the result."""
+def as_coroutine_function(call: _Method) -> _Method:
+    """Mark a plain function that returns a coroutine, because frameworks and mocks ask whether to await the result."""
     if sys.version_info >= (3, 12):
         inspect.markcoroutinefunction(call)
     else:
         call.__code__ = call.__code__.replace(co_flags=call.__code__.co_flags | inspect.CO_COROUTINE)
-    return cast(_Method, wraps(method)(call))
+    return call
 
 
 async def _called_from(site: CallSite, called: _Called, work: Callable[[], Coroutine[Any, Any, Any]]) -> Any:

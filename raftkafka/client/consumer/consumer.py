@@ -209,7 +209,7 @@ class Consumer(Reading):
                 settings=self._group_settings,
                 random=self._random,
                 outputs=self._outputs,
-                of_handler=self._of_handler,
+                reader=self,
                 client_rack=self._client_rack,
                 may_block=self._has_sockets,
             )
@@ -352,7 +352,7 @@ class Consumer(Reading):
 
         If the code that has received the current records calls this, they become done. In an `except` or `finally`
         block that handles an exception, and in a task or thread that this code has started, they are committed only if
-        they become done later. So are records whose outputs are in an open transaction, or were aborted.
+        they become done later. So are records whose outputs are in an open transaction.
 
         The commit is final: only a seek, or offsets that the program gives, go behind it.
 
@@ -386,9 +386,12 @@ class Consumer(Reading):
         return site.is_failing(None if work is None else work.earlier_exception)
 
     def _of_handler(self) -> Collection[PartitionFetch]:
-        """Any thread may call this."""
         dispatch = self._dispatch
         return () if dispatch is None else dispatch.of_caller()
+
+    def _reopen(self, state: PartitionFetch) -> None:
+        if self._current is not None:
+            self._current.reopen(state)
 
     async def _commit_in_transaction(
         self,
@@ -409,7 +412,9 @@ class Consumer(Reading):
                 "offsets in a transaction need a consumer with enable_auto_commit=False: otherwise they are also committed outside the transaction"
             )
         if offsets is None:
-            own = () if (work := self._work()) is None else work.of_caller()
+            own = set() if (work := self._work()) is None else set(work.of_caller())
+            if self._dispatch is None:  # the transaction may repeat an aborted one
+                own.update(each for each in self._fetcher.states.values() if each.is_aborted)
             # Another handler may have its record in another transaction, which this one must not overwrite.
             others = self._dispatch.busy if own and self._dispatch is not None else ()
             partitions = [each for each, state in self._fetcher.states.items() if state in own or state not in others]

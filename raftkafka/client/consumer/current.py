@@ -45,6 +45,10 @@ class Current:
             self._states.append(state)
             state.current_from = state.buffered.position
 
+    def reopen(self, state: PartitionFetch) -> None:
+        """An abort has made records of the partition current again."""
+        self.add(state)
+
     def hand_out(self) -> None:
         """The read returns the records."""
         if self._commits:
@@ -68,7 +72,7 @@ class Current:
         return had_records
 
     def give_way(self, *, reads_on: bool) -> bool:
-        """Another read begins. Returns whether the records were left undone.
+        """Another read begins. Returns whether the receiver has left the records undone.
 
         `reads_on`: it is a poll or `anext(consumer)`, which asks for the records that follow.
         """
@@ -88,6 +92,17 @@ class Current:
     def is_receiver(self, site: CallSite) -> bool:
         """Only the receiver itself can declare the records done: another task does not see its exception."""
         return site.runner is self.receiver.runner
+
+    def _has_receiver_failed(self) -> bool:
+        task = self.receiver.runner
+        if not self._states or not isinstance(task, Task):
+            return False
+        if not task.done() or task.cancelled():
+            return task.cancelled()
+        if (error := task.exception()) is not None:
+            # Looking at the exception keeps asyncio from logging it.
+            _log.warning("the task that reads has failed, so its last records are not committed", exc_info=error)
+        return error is not None
 
 
 class OpenBatch(Current):
@@ -128,14 +143,3 @@ class LastPoll(Current):
 
     def is_receiver(self, site: CallSite) -> bool:
         return site.runner is self.receiver.runner or not self._has_receiver_failed()
-
-    def _has_receiver_failed(self) -> bool:
-        task = self.receiver.runner
-        if not self._states or not isinstance(task, Task):
-            return False
-        if not task.done() or task.cancelled():
-            return task.cancelled()
-        if (error := task.exception()) is not None:
-            # Looking at the exception keeps asyncio from logging it.
-            _log.warning("the task that reads has failed, so its last records are not committed", exc_info=error)
-        return error is not None

@@ -70,6 +70,9 @@ class Dispatch:
         self._is_closed = False
         self._turns: dict[PartitionFetch, asyncio.Task[None]] = {}
         self._leaving: Collection[TopicPartition] = ()
+        self._witnesses: set[PartitionFetch] = set()
+        self._has_doubt = False
+        """The exception of a handler may be the failure of an earlier record's output."""
 
     @property
     def busy(self) -> Collection[PartitionFetch]:
@@ -151,7 +154,7 @@ class Dispatch:
         time, task = self._loop.time, self._turns[state]
         self.earlier_exception, outputs = sys.exception(), self._outputs
         outputs.watch_afresh()  # a transaction must learn of each partition that sends in it
-        ends_at = time() + TURN_S
+        ends_at, began_at = time() + TURN_S, outputs.now
         watchdog = self._loop.call_later(TURN_S + self._overdue_s, self._report_overdue, state)
         try:
             if (call := self._calls.get(state.topic_partition)) is not None and not call.done():
@@ -166,7 +169,11 @@ class Dispatch:
                     break  # the handler has swallowed the cancellation, and may not have finished
                 state.handled = None
                 state.finish()
-                outputs.advance()
+                if outputs.failed_at is None:
+                    outputs.now = began_at = outputs.now + 1
+                else:
+                    self._come_back(state)
+                    began_at = outputs.now
                 if (now := time()) >= self._slices.ends_at:
                     await self._slices.rest()
                 if record is None or now >= ends_at or outputs.is_crowded or task.cancelling():
@@ -176,10 +183,24 @@ class Dispatch:
                 self.fail(RuntimeError(f"the handler of {state.topic_partition} was cancelled"), error)
         except BaseException as error:  # noqa: BLE001 - `run` raises it, also SystemExit
             self.fail(error)
+            if outputs.failed_at is not None and outputs.failed_at >= began_at:
+                self._come_back(state)  # no output of an earlier record has failed
+            elif outputs.failed_at is not None:
+                self._has_doubt = True
         finally:
             watchdog.cancel()
             state.handled = None
             state.rewind()
+
+    def _come_back(self, state: PartitionFetch) -> None:
+        """An output has failed. Each handler that was running may have seen that, and must come back before it is accepted."""
+        if not self._witnesses:
+            self._witnesses = {each for each in self._turns if each.handled is not None}
+        self._witnesses.discard(state)
+        if self._witnesses or self._has_doubt:
+            self._outputs.now += 1
+        else:
+            self._outputs.advance()
 
     def _cancellations(self) -> int:
         """How often the task in `run` is being cancelled."""

@@ -41,6 +41,7 @@ class PartitionFetch:
         "seeks",
         "settled",
         "topic_partition",
+        "transacted_to",
         "tried_epoch",
     )
 
@@ -58,6 +59,8 @@ class PartitionFetch:
         """A transaction with outputs of these current records was aborted, so they cannot become done."""
         self.settled = -1
         """The offset of the last commit, or else where reading began. Only a seek goes behind it."""
+        self.transacted_to = -1
+        """The position when a transaction with outputs of this partition last committed."""
         self.rewound_from = -1
         """The furthest position from which the consumer has gone back by itself since the last seek."""
         self.handled: object = None
@@ -144,16 +147,14 @@ class PartitionFetch:
         self.go_back(self.done_to)
         self.current_from, self.is_aborted = -1, False
 
-    def abort_from(self, offset: int) -> None:
-        """The outputs of the records from `offset` on are aborted."""
-        if self.current_from < 0:
+    def abort_from(self, offset: int, *, is_repeatable: bool) -> None:
+        """The outputs of the records from `offset` on are aborted. `is_repeatable`: the receiver has sent them all."""
+        has_current = self.current_from >= 0
+        if not (has_current and is_repeatable):
             self.go_back(offset)
-            return
-        if offset < self.done_to:  # the receiver cannot make up for the outputs of earlier records
-            self.go_back(offset)
-            self.current_from = offset
-        self.is_aborted = True
-        self.buffered.end_run()
+        if has_current:
+            self.current_from, self.is_aborted = offset, True
+            self.buffered.end_run()
 
     def go_back(self, offset: int) -> None:
         if 0 <= offset < self.buffered.position:

@@ -6,6 +6,7 @@ whether `break` or an exception has left its loop, so both leave the last record
 
 from __future__ import annotations
 
+from asyncio import Task
 from collections.abc import Awaitable, Callable, Collection, Iterator
 from contextvars import ContextVar
 from typing import Final, Protocol, Self
@@ -41,15 +42,13 @@ class Source(Protocol):
 class Iteration(Current):
     """`group` is None for a consumer without one. `time` is the clock of the event loop."""
 
-    __slots__ = ("_group", "_rest", "_slices", "_source", "_state", "_time", "has_begun", "is_replaced", "is_shared")
+    __slots__ = ("_group", "_rest", "_slices", "_source", "_state", "_time", "has_begun", "is_replaced")
 
     def __init__(self, source: Source, group: Attended | None, time: Callable[[], float]) -> None:
         super().__init__(CallSite.here(), source._outputs, commits=group is not None)
         self.has_begun = False
         self.is_replaced = False
         """Another loop, a `batch` or a `run` has taken over its record."""
-        self.is_shared = False
-        """Other tasks have called `anext(consumer)`, so any of them may have the record."""
         self._source = source
         self._group = group
         self._time = time
@@ -61,27 +60,22 @@ class Iteration(Current):
     def __aiter__(self) -> Self:
         """A new loop over the same iterator begins with the undone record too."""
         self.receiver = CallSite.here()
-        self.has_begun = self.is_replaced = self.is_shared = False
+        self.has_begun = self.is_replaced = False
         self._rest = _NO_RECORDS
         self._source._watch_caller()
         return self
 
     async def __anext__(self) -> ConsumerRecord:
-        if (record := self.following()) is None:
-            return await self._source._read_on(self)
-        if self._commits:
-            self._source._record_mark.set(self._outputs.now)
-        return record
-
-    def following(self) -> ConsumerRecord | None:
-        """The next record if it is in the same batch and nothing else has changed, as for most records."""
+        # Most records follow another of the same batch, and nothing else has changed.
         outputs, group = self._outputs, self._group
         if self._time() < self._slices.ends_at and outputs.failed_at is None and (group is None or not group.attention):
             for record in self._rest:
                 self._state.current_from = record[2]
-                outputs.now += 1
+                if group is not None:
+                    outputs.now = now = outputs.now + 1
+                    self._source._record_mark.set(now)
                 return record
-        return None
+        return await self._source._read_on(self)
 
     def check_not_replaced(self) -> None:
         if self.is_replaced:
@@ -96,6 +90,10 @@ class Iteration(Current):
         self.hand_out()
         if self._commits:
             self._source._record_mark.set(self._outputs.now)
+
+    def reopen(self, state: PartitionFetch) -> None:
+        self._rest = _NO_RECORDS
+        super().reopen(state)
 
     def finish(self) -> None:
         self._rest = _NO_RECORDS
@@ -112,8 +110,8 @@ class Iteration(Current):
         return super().give_way(reads_on=reads_on)
 
     def of_caller(self) -> Collection[PartitionFetch]:
+        """A receiver that has returned has passed its record on, as the task of a `wait_for` around a generator does."""
+        task = self.receiver.runner
+        has_returned = isinstance(task, Task) and task.done() and not self._has_receiver_failed()
         is_own = self._source._record_mark.get(-1) == self._outputs.now or self.is_receiver(CallSite.here())
-        return set(self._states) if is_own else ()
-
-    def is_receiver(self, site: CallSite) -> bool:
-        return self.is_shared or super().is_receiver(site)
+        return set(self._states) if is_own or has_returned else ()

@@ -7,7 +7,7 @@ and the group has no pending work.
 from __future__ import annotations
 
 import asyncio
-from asyncio.tasks import sleep
+from asyncio.tasks import current_task, sleep
 from collections.abc import AsyncIterator, Callable, Coroutine
 from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
@@ -17,7 +17,7 @@ from itertools import repeat
 from operator import add, index
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from raftkafka.client.consumer.call_site import CallSite, notes_reader
+from raftkafka.client.consumer.call_site import CallSite, as_coroutine_function, notes_reader
 from raftkafka.client.consumer.current import Current, LastPoll, OpenBatch
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import new_record
@@ -292,21 +292,27 @@ class Reading(Positions):
         self._watch_caller()
         return Iteration(self, self._group, self._loop.time)
 
-    async def __anext__(self) -> ConsumerRecord:
+    @as_coroutine_function
+    def __anext__(self) -> Coroutine[Any, Any, ConsumerRecord]:
         """Read on: the previous record is done, even if a loop has left it undone. Waits and raises like a loop."""
         iteration = self._current
+        if (
+            type(iteration) is Iteration
+            and iteration.has_begun
+            and iteration.receiver.runner is current_task(self._loop)
+        ):
+            return iteration.__anext__()
+        self._watch_caller()
+        return self._read_on_for(CallSite.here())
+
+    async def _read_on_for(self, receiver: CallSite) -> ConsumerRecord:
+        if not self._running:
+            raise StopAsyncIteration
+        self._check_readable()
+        iteration = self._current
         if type(iteration) is not Iteration:
-            if not self._running:
-                raise StopAsyncIteration
-            self._check_readable()
             iteration = Iteration(self, self._group, self._loop.time)
-            self._begin_read(iteration, reads_on=True)
-            iteration.is_shared = True
-        elif not iteration.is_shared and iteration.receiver.runner is not asyncio.current_task():
-            iteration.is_shared = True
-        if (record := iteration.following()) is not None:
-            return record
-        iteration.has_begun = True
+        iteration.receiver, iteration.has_begun = receiver, True
         return await self._read_on(iteration)
 
     async def _read_on(self, iteration: Iteration) -> ConsumerRecord:

@@ -47,6 +47,7 @@ class AwaitingMetadata:
         """`on_failure` is called when records fail here; it gives the error for their futures."""
         self.empty = asyncio.Event()
         self.empty.set()
+        self._has_changed = asyncio.Event()
         self._settle = settle
         self._route = route
         self._drop = drop
@@ -64,9 +65,15 @@ class AwaitingMetadata:
     def __len__(self) -> int:
         return sum(map(len, self._queues.values()))
 
-    def has_any_of(self, outputs: Outputs) -> bool:
-        futures = (each.future for queue in self._queues.values() for each in queue)
-        return any(isinstance(each, Delivery) and outputs in each.outcome.outputs for each in futures)
+    async def wait_for(self, outputs: Outputs) -> None:
+        """Wait until the records that belong to `outputs` have left. Later ones do not prolong the wait."""
+        for topic, queue in list(self._queues.items()):
+            futures = [each.future for each in queue if isinstance(each.future, Delivery)]
+            own = [each for each in futures if outputs in each.outcome.outputs]
+            # The records of a topic leave in their order, each for the outcome of a batch.
+            while own and topic in self._queues and not isinstance(own[-1].outcome, Outcome):
+                self._has_changed.clear()
+                await self._has_changed.wait()
 
     def add(
         self,
@@ -93,7 +100,7 @@ class AwaitingMetadata:
                     self._route_one(topic, waiting)
             else:
                 self._request_update()
-        self._note_if_empty()
+        self._note_change()
 
     def stop(self) -> None:
         """Fail all waiting records because the producer has stopped."""
@@ -105,7 +112,7 @@ class AwaitingMetadata:
         """Fail all waiting records with `error`."""
         for topic in list(self._queues):
             self._fail(topic, error)
-        self._note_if_empty()
+        self._note_change()
 
     def _route_one(self, topic: str, waiting: _Waiting) -> None:
         try:
@@ -120,7 +127,7 @@ class AwaitingMetadata:
             outcome = self._settle(topic, True)
             if isinstance(outcome, ApiError):
                 self._fail(topic, outcome, until=now)
-        self._note_if_empty()
+        self._note_change()
         if self._queues:
             earliest = min(queue[0].deadline for queue in self._queues.values())
             self._timer = self._loop.call_at(earliest, self._expire)
@@ -144,6 +151,7 @@ class AwaitingMetadata:
             outcome.fail(self._on_failure(error), len(failed), None)
         self._drop(sum([each.size_bytes for each in failed]))  # last: another thread takes free memory for the end
 
-    def _note_if_empty(self) -> None:
+    def _note_change(self) -> None:
+        self._has_changed.set()
         if not self._queues:
             self.empty.set()

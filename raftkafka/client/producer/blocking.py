@@ -82,7 +82,7 @@ class BlockingProducer:
             ValueError: both `delay` and `at` are given, or `at` has no time zone.
         """
         future = self._send(topic, partition, (key, value, timestamp_ms, headers, delay, at), None)
-        if (thread := self._thread) is not None and thread.waits_at_send:
+        if (thread := self._thread) is not None and is_daemon_process():
             thread.wait_for(future)
         return future
 
@@ -210,9 +210,7 @@ class BlockingProducer:
         if self._is_stopped:
             raise NotRunningError("the producer was stopped")
         self._losses = self._losses or ThreadLosses()
-        return ProducerThread(
-            self._new_producer, self._losses, on_end=PROCESS.threads.discard, waits_at_send=is_daemon_process()
-        )
+        return ProducerThread(self._new_producer, self._losses, on_end=PROCESS.threads.discard)
 
     def _stop(self, ending: BaseException | None, *, is_orderly: bool) -> None:
         PROCESS.notice_fork()

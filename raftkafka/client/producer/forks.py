@@ -11,7 +11,6 @@ import os
 import sys
 import threading
 import traceback
-from collections.abc import Callable
 from functools import partial
 from typing import NoReturn, Protocol
 from weakref import WeakSet
@@ -47,8 +46,10 @@ def is_daemon_process() -> bool:
 
     Celery's workers use `billiard`, a fork of `multiprocessing`.
     """
-    libraries = [sys.modules.get(name) for name in ("multiprocessing.process", "billiard.process")]
-    return any(each is not None and each.current_process().daemon for each in libraries)
+    for name in ("multiprocessing.process", "billiard.process"):
+        if (library := sys.modules.get(name)) is not None and library.current_process().daemon:
+            return True
+    return False
 
 
 def report_at_end(losses: ThreadLosses, ending: BaseException | None) -> None:
@@ -64,7 +65,7 @@ class _Process:
         self.threads: set[ProducerThread] = set()
         self.is_exiting = False
         self._has_lost_records = False
-        self._exit_at_once: Callable[[int], NoReturn] | None = None
+        self._exit_at_once = os._exit
         self._pid = os.getpid()
         self._fork_locks: dict[int, threading.RLock] = {}
         """Each process has its own, since an inherited lock may be held."""
@@ -74,8 +75,6 @@ class _Process:
 
     def add(self, thread: ProducerThread) -> None:
         self.threads.add(thread)
-        if self._exit_at_once is None:
-            self._exit_at_once, os._exit = os._exit, self._flush_and_exit
         if "multiprocessing.util" in sys.modules:
             from multiprocessing import parent_process, util
 
@@ -108,12 +107,11 @@ class _Process:
             self._has_lost_records = True
             raise errors[0]
 
-    def _flush_and_exit(self, status: int) -> NoReturn:
+    def flush_and_exit(self, status: int) -> NoReturn:
         """This replaces `os._exit`, with which RQ and other forking servers end a child. Python has no hook for it.
 
         Only a process that claims success flushes. Any other status may be an emergency, and hides no loss.
         """
-        assert self._exit_at_once is not None
         try:
             if status == 0:
                 self.exit()
@@ -154,4 +152,5 @@ class _Process:
 
 PROCESS = _Process()
 atexit.register(PROCESS.exit)
+os._exit = PROCESS.flush_and_exit  # at once: `os._exit(work())` looks it up before the first send
 os.register_at_fork(before=PROCESS.before_fork, after_in_parent=PROCESS.after_fork, after_in_child=PROCESS.forked)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from asyncio.tasks import sleep
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from typing import Any, Final
@@ -27,5 +28,5 @@ async def wait_in_other_loop(
     if is_needed():
         with suppress(RuntimeError):  # the loop is closed
             loop.call_soon_threadsafe(lambda: loop.create_task(complete()))
-    while is_needed() and not is_complete.is_set():  # noqa: ASYNC110 - see above
-        await asyncio.sleep(_POLL_S)
+    while is_needed() and not is_complete.is_set():
+        await sleep(_POLL_S)

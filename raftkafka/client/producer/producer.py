@@ -11,7 +11,7 @@ import asyncio
 import logging
 import sys
 from asyncio.tasks import sleep
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from datetime import datetime
 from functools import partial
 from random import Random
@@ -25,7 +25,7 @@ from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.security import SecurityOptions, client_security
-from raftkafka.client.losses import Loss, Losses
+from raftkafka.client.losses import Losses
 from raftkafka.client.outputs import AT_WORK, WATCHING, Outputs, outputs_here
 from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.bulk import BulkDelivery, encode_chunk, records_per_chunk
@@ -163,8 +163,6 @@ class Producer(Transactional):
         """The target of each schedule that `delay` or `at` has named."""
         self._losses = Losses()
         self._outputs_here: Callable[[], tuple[Outputs, ...]] = outputs_here
-        self._awaited_outputs: dict[asyncio.Future[RecordMetadata], Mapping[Outputs, int]] = {}
-        """The calls of `send_and_wait` that a commit must wait for, with their outputs as in `Pending`."""
         self._earlier_exception: BaseException | None = None
         """What the program was handling at the start. It has nothing to do with the producer's end."""
         self._running = self._is_accepting = self._is_stopping = False
@@ -445,17 +443,14 @@ class Producer(Transactional):
         """Consumers whose readers may have sent the records must wait for them before they commit."""
         if self._transactions is None and records.watching == _watching():
             return  # another handler of the same consumer has sent in this batch
-        if outputs := self._outputs_here():
-            records.watching = outputs
-            records.belongs_to({each: each.now for each in outputs})
-            self._join(outputs)
-
-    def _join(self, outputs: tuple[Outputs, ...]) -> None:
-        transactions = self._transactions
+        if not (outputs := self._outputs_here()):
+            return
+        records.watching = outputs
+        records.belongs_to({each: each.now for each in outputs})
         for each in outputs:
             each.add(self)
-            if transactions is not None and transactions.is_open and (tell := each.on_transaction) is not None:
-                tell(transactions.outcome)
+            if self._transactions is not None and (tell := each.on_transaction) is not None:
+                tell(self._transactions.outcome)
 
     async def send_and_wait(
         self,
@@ -476,32 +471,26 @@ class Producer(Transactional):
         size_bytes = estimated_size(record[0], record[1], record[3])
         self._check_running()
         route = self._routes.get(topic)
-        future: asyncio.Future[RecordMetadata] = self._loop.create_future()
+        # A commit must also wait for a record whose caller has stopped waiting.
+        output: Delivery[RecordMetadata] | None = None
         if _watching() or AT_WORK:
-            outputs = self._outputs_here()
-            self._awaited_outputs[future] = {each: each.now for each in outputs}
-            self._join(outputs)
-        try:
-            if route is None or size_bytes > self._record_bytes_max or not self._accumulator.reserve_now(size_bytes):
-                self._check(topic, partition, size_bytes)
-                await self._reserve_when_free(size_bytes)
-                self._routing.take(topic, partition, record, size_bytes, future)
-            else:
-                try:
-                    queue = route.queue(record[0], size_bytes) if partition is None else route.lane_of(partition)
-                except BaseException:
-                    self._accumulator.release(size_bytes)
-                    raise
-                if self._accumulator.append(queue, record, size_bytes, future):
-                    self._sender.wake_awaited(queue)
-            return await future
-        except ApiError as error:
-            for each, sent_at in self._awaited_outputs.get(future, {}).items() if self._transactions is None else ():
-                each.fail(Loss(error, 0), sent_at=sent_at)  # the caller sees it, but its input may be done already
-            raise
-        finally:
-            if self._awaited_outputs.pop(future, None):
-                future.cancel()  # it is still pending if the record was not accepted
+            output = LazyDelivery.of(Pending(self._loop))
+        future: asyncio.Future[RecordMetadata] = self._loop.create_future() if output is None else output
+        if route is None or size_bytes > self._record_bytes_max or not self._accumulator.reserve_now(size_bytes):
+            self._check(topic, partition, size_bytes)
+            await self._reserve_when_free(size_bytes)
+            self._routing.take(topic, partition, record, size_bytes, future)
+        else:
+            try:
+                queue = route.queue(record[0], size_bytes) if partition is None else route.lane_of(partition)
+            except BaseException:
+                self._accumulator.release(size_bytes)
+                raise
+            if self._accumulator.append(queue, record, size_bytes, future):
+                self._sender.wake_awaited(queue)
+        if output is not None:
+            self._count_among_outputs(output.outcome)
+        return await future
 
     async def send_batch(
         self, topic: str, values: Sequence[bytes], *, partition: int | None = None, timestamp_ms: int | None = None
@@ -577,10 +566,8 @@ class Producer(Transactional):
             flush = partial(self._flush_outputs, outputs)
             await wait_in_other_loop(self._loop, flush, is_needed=lambda: self._accumulator.used_bytes > 0)
             return
-        awaited = [future for future, owners in self._awaited_outputs.items() if outputs in owners]
-        if self._awaiting_metadata.has_any_of(outputs):
-            await self._awaiting_metadata.empty.wait()
-        await self._sender.flush(outputs, awaited)
+        await self._awaiting_metadata.wait_for(outputs)
+        await self._sender.flush(outputs)
 
     async def partitions_for(self, topic: str) -> int:
         """Return the topic's partition count, waiting up to `max_block_ms` for its metadata or creation.

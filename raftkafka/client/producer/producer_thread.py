@@ -94,10 +94,8 @@ class ProducerThread:
         losses: ThreadLosses,
         *,
         on_end: Callable[[ProducerThread], None],
-        waits_at_send: bool,
     ) -> None:
         self.losses = losses
-        self.waits_at_send = waits_at_send
         self.log_relay = relay = LogRelay(source=losses)
         with relay.dropping():  # a handler would come back for a thread that does not exist yet
             self._producer = producer = new_producer()

@@ -25,10 +25,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Collection
 from functools import partial
 from random import Random
-from typing import Any, Final
+from typing import Final
 
 from raftkafka.client.connection.awaited_answers import OVERDUE_AFTER_S, AwaitedAnswers
 from raftkafka.client.connection.pool import Channel
@@ -159,14 +158,14 @@ class Sender:
         self._stopped = False
         router.on_update.append(self._on_update)
 
-    async def flush(self, outputs: Outputs | None = None, awaited: Collection[asyncio.Future[Any]] = ()) -> None:
+    async def flush(self, outputs: Outputs | None = None) -> None:
         """Send everything that was added before, without lingering, and wait until it is acknowledged or failed.
 
-        With `outputs`, wait only for the records that belong to them, and for the `awaited` futures.
+        With `outputs`, wait only for the records that belong to them.
         """
         self._flushing += 1
         try:
-            incomplete = [*self._accumulator.incomplete(outputs), *awaited]
+            incomplete = self._accumulator.incomplete(outputs)
             if incomplete:
                 self._wake_all()
                 await asyncio.wait(incomplete)

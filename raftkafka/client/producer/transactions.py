@@ -189,9 +189,11 @@ class Transactions(Numbering):
         """Wait until everything in the transaction is acknowledged."""
         if self._phase is not _Phase.OPEN:
             raise errors.TransactionStateError("no transaction is open")
-        self._phase = _Phase.ENDING
-        self._close_sends()
         try:
+            for commit in list(self.outcome.late_offsets):
+                await self.send_offsets(commit)
+            self._phase = _Phase.ENDING
+            self._close_sends()
             async with self._offsets:
                 await self._flush()
             if self.refusal is not None:

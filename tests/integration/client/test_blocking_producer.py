@@ -422,6 +422,7 @@ def test_a_pool_that_kills_its_processes_loses_no_record_and_raises_a_failure(ru
         producer = BlockingProducer({running.bootstrap!r}, linger_ms=60_000)
         def send(value):
             producer.send({topic!r}, value)
+        send(b"import")
         if __name__ == "__main__":
             with multiprocessing.get_context({method!r}).Pool(2) as pool:
                 pool.map(send, [b"x"] * 50)
@@ -430,15 +431,17 @@ def test_a_pool_that_kills_its_processes_loses_no_record_and_raises_a_failure(ru
     (tmp_path / "program.py").write_text(textwrap.dedent(program))
     done = subprocess.run([sys.executable, tmp_path / "program.py"], capture_output=True, text=True, check=False)
     assert (done.returncode, "MESSAGE_TOO_LARGE" in done.stderr) == (1, True)
-    assert values(running, topic) == [b"x"] * 50
+    assert values(running, topic).count(b"x") == 50
 
 
 @pytest.mark.parametrize(("size", "status", "code", "stored"), [(1, 0, 0, 1), (20_000, 0, 1, 0), (1, 3, 3, 0)])
 def test_a_child_that_skips_the_exit_claims_success_only_with_its_records(running, topic, size, status, code, stored):
     program = f"""
-        if not os.fork():
+        def work():
             producer.send(TOPIC, bytes({size}))
-            os._exit({status})
+            return {status}
+        if not os.fork():
+            os._exit(work())
         sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
     """
     done = run(running, topic, program)

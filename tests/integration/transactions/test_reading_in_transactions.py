@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import AsyncExitStack, nullcontext, suppress
+from contextlib import AsyncExitStack, aclosing, nullcontext, suppress
 from contextvars import Context
 from functools import partial
 
@@ -181,7 +181,9 @@ def read(request, consumer):
     return read
 
 
-@pytest.mark.parametrize("then", ["goes on", "commits", "commits offsets", "sends only positions", "repeats"])
+@pytest.mark.parametrize(
+    "then", ["goes on", "commits", "commits offsets", "sends only positions", "repeats", "repeats with offsets first"]
+)
 async def test_an_abort_that_the_receiver_catches_skips_nothing(cluster, consumer, producer, read, then):
     async def handle(orders) -> None:
         try:
@@ -194,6 +196,11 @@ async def test_an_abort_that_the_receiver_catches_skips_nothing(cluster, consume
         except KeyError:
             if then == "repeats":
                 await bill(producer, consumer, orders)
+            elif then == "repeats with offsets first":
+                async with producer.transaction() as transaction:
+                    await transaction.send_positions(consumer)
+                    for order in orders:
+                        producer.send("bills", order.value)
         else:
             return
         if then == "sends only positions":
@@ -204,6 +211,48 @@ async def test_an_abort_that_the_receiver_catches_skips_nothing(cluster, consume
     failures = [KeyError()]
     await read(handle)
     await assert_billed_once(cluster)
+
+
+@pytest.mark.parametrize("repeats", [False, True])
+@pytest.mark.parametrize("collects_with", ["batch", "async for"])
+async def test_the_abort_of_a_transaction_for_collected_records_skips_none(
+    cluster, consumer, producer, collects_with, repeats
+):
+    orders = []
+    while len(orders) < 4:
+        if collects_with == "batch":
+            async with consumer.batch(30_000, 2) as some:
+                orders += some
+        else:
+            orders.append(await anext(consumer))
+    async with producer.transaction() as transaction:
+        producer.send("bills", orders[0].value)
+        await transaction.abort()
+    if repeats:
+        await bill(producer, consumer, orders)
+    async with consumer.batch(30_000, 1) as orders:
+        await bill(producer, consumer, orders)
+    await bill_the_rest(producer, consumer)
+    await assert_billed_once(cluster)
+
+
+async def test_an_abort_does_not_go_behind_a_committed_transaction_without_offsets(consumer, producer):
+    for aborts in (False, True):
+        async with consumer.batch(30_000, 2), producer.transaction() as transaction:
+            producer.send("bills", b"x")
+            if aborts:
+                await transaction.abort()
+    assert await consumer.position(FIRST) == 2
+
+
+async def test_a_transaction_has_the_offset_of_a_record_that_a_generator_has_passed_on(cluster, consumer, producer):
+    async def each_order():
+        async for order in consumer:
+            yield order
+
+    async with aclosing(each_order()) as orders:
+        await bill(producer, consumer, [await asyncio.ensure_future(anext(orders))])
+    assert (await cluster.committed("billing"))[FIRST] == 1
 
 
 async def test_a_seek_skips_the_records_of_an_aborted_transaction(consumer, producer):
@@ -250,21 +299,31 @@ async def test_the_abort_of_another_threads_transaction_has_the_records_read_aga
     assert (await consumer.position(FIRST), (await cluster.committed("billing"))[FIRST]) == (0, 0)
 
 
-async def test_an_unrelated_transaction_of_the_same_loop_repeats_no_output(cluster, consumer, producer):
+@pytest.mark.parametrize("is_aborted_first", [False, True])
+async def test_an_unrelated_transaction_repeats_no_output(cluster, consumer, producer, is_aborted_first):
     async def serve_a_request() -> None:
         async with Producer(cluster.bootstrap, transactional_id="web") as own, own.transaction() as transaction:
             own.send("bills", b"dropped")
             has_sent.set()
-            await is_billed.wait()
+            await may_abort.wait()
             await transaction.abort()
 
-    has_sent, is_billed = asyncio.Event(), asyncio.Event()
-    async with consumer.batch(30_000) as orders:
-        serving = asyncio.create_task(serve_a_request(), context=Context())
-        await has_sent.wait()
-        await bill(producer, consumer, orders)
-        is_billed.set()
-        await serving
+    has_sent, may_abort = asyncio.Event(), asyncio.Event()
+    async with producer.transaction() as transaction:
+        for is_first in (True, False):
+            async with consumer.batch(30_000, 2) as orders:
+                for order in orders:
+                    producer.send("bills", order.value)
+                if is_first:
+                    serving = asyncio.create_task(serve_a_request(), context=Context())
+                    await has_sent.wait()
+        if is_aborted_first:
+            may_abort.set()
+            await serving
+        await transaction.send_positions(consumer)
+    assert (await cluster.committed("billing"))[FIRST] == 4
+    may_abort.set()
+    await serving
     await bill_the_rest(producer, consumer)
     await assert_billed_once(cluster)
 

@@ -14,14 +14,13 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager
 from math import inf
 from random import Random
 from uuid import UUID
 
 from raftkafka.client.connection.router import Router
-from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetcher import Fetcher
 from raftkafka.client.consumer.group.auto_commit import AutoCommit
 from raftkafka.client.consumer.group.commits import Commits
@@ -31,6 +30,7 @@ from raftkafka.client.consumer.group.coordinator import Coordinator
 from raftkafka.client.consumer.group.heartbeats import Heartbeats
 from raftkafka.client.consumer.group.listener import ConsumerRebalanceListener, tell
 from raftkafka.client.consumer.group.member import Joined, Membership
+from raftkafka.client.consumer.group.open_transactions import OpenTransactions, Reader
 from raftkafka.client.consumer.group.settings import GroupSettings
 from raftkafka.client.consumer.group.stand_in import Post, StandIn, has_sockets
 from raftkafka.client.consumer.group.start_offsets import Starts
@@ -54,7 +54,7 @@ class Participation:
         settings: GroupSettings,
         random: Random,
         outputs: Outputs,
-        of_handler: Callable[[], Collection[PartitionFetch]],
+        reader: Reader,
         client_rack: str = "",
         may_block: bool = False,
     ) -> None:
@@ -94,7 +94,7 @@ class Participation:
             fetcher=fetcher,
             outputs=outputs,
             on_work=self._call,
-            of_handler=of_handler,
+            transactions=OpenTransactions(fetcher, outputs, reader, commits_itself=not settings.enable_auto_commit),
         )
         self._starts = Starts(fetcher=fetcher, commits=self.commits, timeout_s=settings.api_timeout_s)
         fetcher.resets.on_recreated = self._start_again

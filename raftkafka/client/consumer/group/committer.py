@@ -9,6 +9,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 from math import inf
 
 from raftkafka.client.consumer.fetch_state import PartitionFetch
@@ -25,10 +26,7 @@ _log = logging.getLogger("raftkafka.client")
 
 
 class Committer:
-    """`on_work` is called if the next read has something to commit or to raise.
-
-    `of_handler` gives the partition of the running handler that calls it.
-    """
+    """`on_work` is called if the next read has something to commit or to raise."""
 
     def __init__(
         self,
@@ -38,7 +36,7 @@ class Committer:
         fetcher: Fetcher,
         outputs: Outputs,
         on_work: Callable[[], None],
-        of_handler: Callable[[], Collection[PartitionFetch]],
+        transactions: OpenTransactions,
     ) -> None:
         self.postponed = Postponed()
         self._commits = commits
@@ -46,7 +44,7 @@ class Committer:
         self._fetcher = fetcher
         self._outputs = outputs
         self._on_work = on_work
-        self._transactions = OpenTransactions(fetcher, outputs, of_handler)
+        self._transactions = transactions
         self._has_raised_loss = False
         self.is_failing = False
         """The consumer ends with an exception, or with undone records."""
@@ -141,17 +139,33 @@ class Committer:
         timeout_s: float,
     ) -> bool:
         """Add the offsets to a transaction. Returns and raises as `Commits.commit`."""
-        self._postpone(pending, may_pass_current, outcome)
+        held = self._postpone(pending, may_pass_current, outcome)
+        if aborted := {each: choice for each, choice in held.items() if choice.state.is_aborted}:
+            late = self._pending(aborted, are_given=pending.are_given)
+            outcome.late_offsets.append(partial(self._commit_if_repeated, outcome, late))
         self._transactions.commit_in(outcome, pending)
         with self._raising_losses():
             return await self._commits.commit(pending, timeout_s=timeout_s, writer=writer)
 
-    def _postpone(self, pending: PendingCommit, may_pass_current: bool, outcome: TransactionOutcome | None) -> None:
+    async def _commit_if_repeated(
+        self, outcome: TransactionOutcome, pending: PendingCommit, writer: TransactionalWriter, timeout_s: float
+    ) -> bool:
+        """A transaction that repeats an aborted one may send its offsets before its records."""
+        repeats = self._transactions.repeats
+        pending.choices = {each: it for each, it in pending.choices.items() if repeats(outcome, it.state)}
+        return await self.commit_in(outcome, pending, may_pass_current=True, writer=writer, timeout_s=timeout_s)
+
+    def _postpone(
+        self, pending: PendingCommit, may_pass_current: bool, outcome: TransactionOutcome | None
+    ) -> dict[TopicPartition, Choice]:
         if pending.are_given:
             self.postponed.remove(pending.choices)
         if held := self._hold_back(pending, may_pass_current=may_pass_current, outcome=outcome):
             self.postponed.add(held)
             self._on_work()
+        if pending.are_given and (aborted := [each for each, choice in held.items() if choice.state.is_aborted]):
+            _log.warning("%s: no commit passes records whose outputs are aborted. To skip them, seek", aborted[0])
+        return held
 
     async def commit_postponed(self, limit_s: float = inf) -> None:
         """A failure is logged."""

@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection
 from contextlib import suppress
 from functools import partial
 from threading import get_ident
+from typing import Protocol
 
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetcher import Fetcher
@@ -22,6 +23,16 @@ from raftkafka.client.transaction_outcome import TransactionOutcome
 _log = logging.getLogger("raftkafka.client")
 
 
+class Reader(Protocol):
+    """The consumer, as its transactions see it."""
+
+    def _of_handler(self) -> Collection[PartitionFetch]:
+        """The partition of the running handler that calls this, and nothing for other code. Any thread may call it."""
+
+    def _reopen(self, state: PartitionFetch) -> None:
+        """Count the partition among those with current records, unless `run` reads."""
+
+
 class _Share:
     """One consumer's part in one transaction."""
 
@@ -29,7 +40,7 @@ class _Share:
         self.commits: list[PendingCommit] = []
         self.has_sends = False
         self.is_related = False
-        """Otherwise only other tasks of the consumer's event loop have sent in it, which seldom work for the reader."""
+        """It has offsets, or sends from the reader's context. Otherwise it may have nothing to do with the consumer."""
         self._starts: dict[PartitionFetch, tuple[int, int]] = {}
         """The done offset and the number of seeks of each partition, from before its part in the transaction."""
         self._covers_all = False
@@ -60,14 +71,13 @@ class _Share:
 
 
 class OpenTransactions:
-    """`of_handler` gives the partition of the running handler that calls it, and nothing for any other code."""
+    """`commits_itself`: only the program commits."""
 
-    def __init__(
-        self, fetcher: Fetcher, outputs: Outputs, of_handler: Callable[[], Collection[PartitionFetch]]
-    ) -> None:
+    def __init__(self, fetcher: Fetcher, outputs: Outputs, reader: Reader, *, commits_itself: bool) -> None:
         self._fetcher = fetcher
         self._outputs = outputs
-        self._of_handler = of_handler
+        self._reader = reader
+        self._commits_itself = commits_itself
         self._shares: dict[TransactionOutcome, _Share] = {}
         self._loop = asyncio.get_running_loop()
         self._thread = get_ident()
@@ -76,7 +86,7 @@ class OpenTransactions:
         """Outputs have entered the transaction. Any thread may call this."""
         share = self._join(outcome)
         share.has_sends = True
-        share.is_related = share.is_related or self._outputs in WATCHING.get() or get_ident() != self._thread
+        share.is_related = share.is_related or self._outputs in WATCHING.get()
 
     def commit_in(self, outcome: TransactionOutcome, pending: PendingCommit) -> None:
         share = self._join(outcome)
@@ -87,7 +97,7 @@ class OpenTransactions:
         if (share := self._shares.get(outcome)) is None:
             share = _Share(partial(self._end, outcome))
             outcome.watchers.append(share)
-        own = self._of_handler()
+        own = self._reader._of_handler()
         share.cover(own or self._fetcher.states.values(), are_all=not own)
         self._shares[outcome] = share
         return share
@@ -119,9 +129,26 @@ class OpenTransactions:
                 self._loop.call_soon_threadsafe(self._end, outcome, is_committed)
             return
         share = self._shares.pop(outcome)
+        for state in self._fetcher.states.values():
+            if (start := share.start(state)) is None or start < 0:
+                continue
+            if not is_committed:
+                self._abort(share, state, start)
+            elif share.has_sends and share.is_related:
+                state.transacted_to = state.buffered.position
         if not is_committed:
-            for state in self._fetcher.states.values():
-                if (start := share.start(state)) is not None and 0 <= start < state.buffered.position:
-                    _log.info("%s: a transaction was aborted, so offset %d is not done", state.topic_partition, start)
-                    state.abort_from(start)
-        self._fetcher.found()
+            self._fetcher.found()
+
+    def _abort(self, share: _Share, state: PartitionFetch, start: int) -> None:
+        offset = start
+        if self._commits_itself:
+            if share.is_related:
+                # Such a program may collect records, and send for all of them later.
+                offset = max(min(start, state.transacted_to), state.settled)
+            elif any(each.is_related and each.start(state) is not None for each in list(self._shares.values())):
+                return  # going back would put the outputs into the reader's own transaction twice
+        if 0 <= offset < state.buffered.position:
+            _log.info("%s: a transaction was aborted, so offset %d is not done", state.topic_partition, offset)
+            if is_repeatable := start >= state.done_to:
+                self._reader._reopen(state)
+            state.abort_from(offset, is_repeatable=is_repeatable)

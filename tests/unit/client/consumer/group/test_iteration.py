@@ -81,9 +81,14 @@ async def test_a_commit_of_another_task_leaves_out_the_current_record(consumer, 
     assert committed(coordinator) == 2
 
 
-async def test_any_task_commits_the_record_of_anext(consumer, coordinator):
-    await read_three(consumer)
-    await asyncio.create_task(anext(consumer))
+async def test_only_the_caller_of_anext_commits_its_record(consumer, coordinator):
+    async def commit_elsewhere() -> None:
+        await consumer.commit()
+
+    await asyncio.create_task(read_three(consumer))
+    await asyncio.ensure_future(anext(consumer))
+    await asyncio.create_task(commit_elsewhere())
+    assert committed(coordinator) == 3
     await consumer.commit()
     assert committed(coordinator) == 4
 

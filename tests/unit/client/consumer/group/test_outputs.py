@@ -11,6 +11,7 @@ from random import Random
 import pytest
 
 from raftkafka.client import ApiError, ErrorCode, Producer, RecordsLostError
+from raftkafka.client.outputs import Outputs
 from tests.support.waiting import eventually
 from tests.unit.client.consumer.group.reading import T0, committed, read_three, refuse_outputs
 
@@ -215,3 +216,63 @@ async def test_a_seen_failure_does_not_excuse_the_record_that_failed_with_it(clu
     with pytest.raises(RecordsLostError, match="1 record was"):
         await consumer.commit()
     assert (committed(coordinator), await consumer.position(T0), bool(unseen.exception())) == (None, 5, True)
+
+
+async def test_a_cancelled_send_and_wait_remains_an_output(cluster, consumer, coordinator, producer):
+    refuse_outputs(cluster, coordinator)
+    await read_three(consumer)
+    with suppress(TimeoutError):
+        await asyncio.wait_for(producer.send_and_wait("out", b"x"), 0.001)
+    with pytest.raises(RecordsLostError):
+        await consumer.commit()
+
+
+async def test_the_caller_of_anext_has_outputs_although_its_context_has_another_consumer(
+    cluster, consumer, coordinator, producer
+):
+    refuse_outputs(cluster, coordinator)
+    Outputs().watch_this_context()
+    await asyncio.ensure_future(anext(consumer))
+    producer.send("out", b"x").cancel()
+    with pytest.raises(RecordsLostError):
+        await consumer.commit()
+
+
+async def test_later_records_that_wait_for_their_topic_do_not_prolong_a_commit(
+    cluster, consumer, coordinator, producer
+):
+    await read_three(consumer)
+    producer.send("out", b"x")
+    committing = asyncio.create_task(consumer.commit())
+    await asyncio.sleep(0)
+    producer.send("unknown", b"x").cancel()
+    await committing
+    assert (committed(coordinator), cluster.topics["out"][0].values()) == (3, [b"x"])
+
+
+@pytest.mark.parametrize(("awaits", "offset"), [("an earlier send", None), ("its own send", 1)])
+async def test_a_handler_that_returns_accepts_no_failure_that_another_is_raising(
+    cluster, topic, member_of, coordinator, producer, awaits, offset
+):
+    async def handle(record) -> None:
+        if record.partition == 1:
+            await has_seen.wait()
+            has_returned.set()
+            return
+        if record.offset == (awaits == "its own send"):
+            futures.append(producer.send("out", b"x"))
+        if record.offset == 1:
+            await producer.flush()
+            error = futures[0].exception()
+            has_seen.set()
+            await has_returned.wait()
+            raise error
+
+    topic(partitions=2, records=2)
+    refuse_outputs(cluster, coordinator)
+    futures, has_seen, has_returned = [], asyncio.Event(), asyncio.Event()
+    async with member_of() as consumer:
+        consumer.subscribe(["t"])
+        with pytest.raises(ApiError):
+            await consumer.run(handle, concurrency=2)
+    assert committed(coordinator) == offset
