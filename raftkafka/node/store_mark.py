@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
+from asyncio.tasks import sleep
 from collections.abc import Callable
 from typing import Final
 
@@ -64,7 +65,7 @@ class StoreMark:
         failures = 0
         while self.is_in_doubt and not has_joined():
             failures += 1
-            await asyncio.sleep(RETRIES.delay_s(failures))
+            await sleep(RETRIES.delay_s(failures))
             object_to_founding(await self.objection())
 
     async def write(self, cluster_id: str, claim: Callable[[], Claim], has_moved: Callable[[], bool]) -> None:
@@ -80,7 +81,7 @@ class StoreMark:
             except StoreError as error:
                 _log.debug("cannot write %s: %s", self._store.describe(self._name), error)
             failures += 1
-            await asyncio.sleep(RETRIES.delay_s(failures))
+            await sleep(RETRIES.delay_s(failures))
 
     async def _may_write(self, claim: Claim) -> bool:
         if not claim.prefix:

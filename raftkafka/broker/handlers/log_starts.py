@@ -6,6 +6,7 @@ Layer 3. Offset 0 would be out of range once retention has deleted a record, and
 from __future__ import annotations
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Collection
 from contextlib import suppress
 from typing import Final
@@ -41,7 +42,7 @@ class LogStarts:
                 while by_leader := await in_slices(self._find_here, keys, found):
                     await asyncio.gather(*[self._ask(leader, rows, found) for leader, rows in by_leader.items()])
                     if len(found) < len(keys):
-                        await asyncio.sleep(RETRY_S)
+                        await sleep(RETRY_S)
         return found
 
     def _find_here(
