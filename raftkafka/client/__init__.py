@@ -59,6 +59,7 @@ if TYPE_CHECKING:
         WrongThreadError,
     )
     from raftkafka.model.api.backup import BackupSource, StoreAccess
+    from raftkafka.model.api.cluster import PartitionMetadata, TopicMetadata
     from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ResourceType
     from raftkafka.model.api.elections import ElectionType
     from raftkafka.model.api.links import LinkSettings, SourceAccess, SourceTls, SourceTokens
@@ -121,6 +122,7 @@ _HOMES = {
     "NothingToReadError": "raftkafka.client.types",
     "OffsetAndMetadata": "raftkafka.client.types",
     "OffsetAndTimestamp": "raftkafka.client.types",
+    "PartitionMetadata": "raftkafka.model.api.cluster",
     "PatternType": "raftkafka.model.rights",
     "Producer": "raftkafka.client.producer.producer",
     "ProducerFencedError": "raftkafka.client.producer.errors",
@@ -150,6 +152,7 @@ _HOMES = {
     "ToOffset": "raftkafka.client.admin.offset_resets",
     "ToOffsets": "raftkafka.client.admin.offset_resets",
     "ToTimestamp": "raftkafka.client.admin.offset_resets",
+    "TopicMetadata": "raftkafka.model.api.cluster",
     "TopicPartition": "raftkafka.client.types",
     "TransactionAbortedError": "raftkafka.client.producer.errors",
     "TransactionStateError": "raftkafka.client.producer.errors",
@@ -194,6 +197,7 @@ __all__ = [
     "OffsetAndMetadata",
     "OffsetAndTimestamp",
     "PartialPromotionError",
+    "PartitionMetadata",
     "PatternType",
     "Producer",
     "ProducerFencedError",
@@ -227,6 +231,7 @@ __all__ = [
     "ToOffset",
     "ToOffsets",
     "ToTimestamp",
+    "TopicMetadata",
     "TopicPartition",
     "TransactionAbortedError",
     "TransactionStateError",
