@@ -84,6 +84,7 @@ def consume(
     from raftkafka.cli.command_config import tuned
     from raftkafka.cli.commands.consume import formats
     from raftkafka.cli.commands.consume.group import GroupReading
+    from raftkafka.cli.commands.consume.last import FETCH_WAIT_MS
     from raftkafka.cli.commands.consume.partitions import Reading
     from raftkafka.cli.commands.consume.transactions import Marking
     from raftkafka.client.consumer.consumer import Consumer
@@ -106,6 +107,7 @@ def consume(
         allow_auto_create_topics=False,
         group_id=group,
         isolation_level=isolation_level,
+        **({} if last is None else {"fetch_max_wait_ms": FETCH_WAIT_MS}),
     )
     consumer = (Marking if shows_marks else Consumer)(bootstrap_server, **settings)
     reading = (Reading if group is None else GroupReading)(
