@@ -29,6 +29,7 @@ from raftkafka.settings.values import Founding, Settings
 _log = logging.getLogger("raftkafka.node")
 
 VARIABLE: Final = "RAFTKAFKA_FOUNDING_FILE"
+_LIST_OTHERS: Final = "; if the cluster has other voters, list them in controller.quorum.voters instead"
 
 
 def with_founding(settings: Settings, environment: Mapping[str, str]) -> Settings:
@@ -87,8 +88,9 @@ def with_objection(settings: Settings, objection: str) -> Settings:
 
 def refuse_if_alone(settings: Settings, disk: Disk, objection: str) -> None:
     """Raises StartupError for a node that has no cluster to join, before it writes below an empty mount point."""
-    if objection and not settings.voters and not with_raft_files(settings, disk):
-        raise StartupError(objection)
+    is_alone = all(each.node_id == settings.node_id for each in settings.voters)
+    if objection and is_alone and not with_raft_files(settings, disk):
+        raise StartupError(objection + (_LIST_OTHERS if settings.voters else ""))
 
 
 def end_founding(settings: Settings, disk: Disk, cluster_id: str) -> None:

@@ -105,6 +105,14 @@ def test_only_a_node_that_has_nothing_to_join_is_refused(settings):
         founding.refuse_if_alone(settings, OsDisk(), text)
 
 
+def test_a_node_that_lists_only_itself_as_a_voter_has_nothing_to_join(settings):
+    text = founding.objection_of(settings, [Mark(location="there")])
+    own, other = Voter(node_id=settings.node_id, host="a", port=1), Voter(node_id=2, host="b", port=1)
+    founding.refuse_if_alone(replace(settings, voters=(own, other)), OsDisk(), text)
+    with pytest.raises(StartupError, match=r"there shows.*other voters, list them"):
+        founding.refuse_if_alone(replace(settings, voters=(own,)), OsDisk(), text)
+
+
 async def test_the_mark_in_the_store_objects_until_an_order():
     store = MemoryStore()
     assert not await StoreMark(Settings(), store).objection()
