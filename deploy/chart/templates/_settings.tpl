@@ -31,7 +31,7 @@
   {{- end -}}
 {{- end -}}
 {{- range $key, $value := .Values.config -}}
-  {{- $isSecret := regexMatch "(password|passphrase|secret|secret\\.key|secret\\.access\\.key|keystore\\.key|user\\.info)$" $key -}}
+  {{- $isSecret := regexMatch "(password|passphrase|secret|secret\\.key|secret\\.access\\.key|keystore\\.key|master\\.key|user\\.info)$" $key -}}
   {{- $hasLogin := and (hasSuffix "jaas.config" $key) (regexMatch "(?i)(password|secret|user_[^=]*)\\s*=" (toString $value)) -}}
   {{- if and $value (or $isSecret $hasLogin) (not (contains "${" (toString $value))) -}}
     {{- fail (printf "config: a ConfigMap would show %s; take it from a Secret, with extraEnv and a placeholder of config.providers" $key) -}}

@@ -55,6 +55,7 @@ def test_the_object_store_gets_its_credentials_from_a_secret_or_the_service_acco
     ("key", "form"),
     [
         ("ssl.key.password", "%s"),
+        ("delegation.token.master.key", "%s"),
         ("schema.registry.basic.auth.user.info", "shop:%s"),
         ("listener.name.client.plain.sasl.jaas.config", 'PlainLoginModule required user_shop="%s";'),
     ],
