@@ -68,6 +68,10 @@ class Rights:
     def allows(self, caller: Caller, operation: int, resource_type: int, name: str) -> bool:
         return self.test_for(caller, operation, resource_type)(name)
 
+    def has_acl_for(self, resource_type: int, name: str) -> bool:
+        """Otherwise `allow_without_acls` decides on the resource."""
+        return bool(self._of(resource_type, name))
+
     def test_for(self, caller: Caller, operation: int, resource_type: int) -> Callable[[str], bool]:
         """`allows` for any name. What depends only on the caller is worked out once, and no ACL is read before a call."""
         if self.is_super_user(caller):

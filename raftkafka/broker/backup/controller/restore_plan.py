@@ -24,8 +24,10 @@ from raftkafka.model.backup import RestoreReport
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.listing import some
+from raftkafka.model.rights import AclResourceType
 from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import BadObjectError
+from raftkafka.security.acls import Rights
 from raftkafka.storage.backup.names import PointId
 from raftkafka.storage.backup.points import NO_TRAIL, Point
 
@@ -308,6 +310,9 @@ def _report(
         image, newest = context.store.image, backup.newest_readable.image
         later = later_images(image, backup.prefix, newest)
         wanted = wanted_access(saved, later, all_notes)
+        authorizer = context.live.file.authorizer
+        if authorizer.enabled and authorizer.allow_without_acls:
+            _refuse_unguarded(topics, saved, wanted, image)
         users = len({each.user for each in sliced(wanted.credentials)})
         acls = len(wanted.acls)
         all_notes += restore_notes.on_cluster(image, point._replace(image=wanted), newest)
@@ -324,3 +329,20 @@ def _report(
         acls=acls,
         notes=tuple(all_notes),
     )
+
+
+def _refuse_unguarded(topics: Sequence[Topic], saved: Image, wanted: Image, image: Image) -> None:
+    """A topic that returns without its revoked ACLs would be open to all users. May pause."""
+    before, *after = [Rights(each.acls) for each in (saved, wanted, image)]
+    names = [
+        each.name
+        for each in sliced(topics)
+        if before.has_acl_for(AclResourceType.TOPIC, each.name)
+        and not any(rights.has_acl_for(AclResourceType.TOPIC, each.name) for rights in after)
+    ]
+    if names:
+        raise ApiError(
+            ErrorCode.POLICY_VIOLATION,
+            f"all ACLs of {some(names, NAMES_MAX)} were deleted after this point, so allow.everyone.if.no.acl.found would "
+            "open the records to all users; add an ACL first, or give --include-revoked",
+        )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
@@ -15,6 +16,7 @@ from raftkafka.model.backup import (
     USERS_NOTE,
     RestoreState,
 )
+from raftkafka.model.errors import ApiError
 from raftkafka.model.rights import AclPermission, ScramCredential
 from tests.unit.broker.backup.controlled import OWN, Backup
 from tests.unit.broker.backup.restoring import NOW_MS, Restoring
@@ -89,4 +91,23 @@ async def test_a_cluster_knows_what_it_has_revoked_since_its_own_last_restore_po
     here = Restoring()
     Backup(here.bucket, OWN).add(NOW_MS, "orders", credentials=SAVED_USERS, acls=SAVED_ACLS)
     assert await access_after(here) == ({}, {LIFTED_DENIAL})
+    await here.tasks.stop()
+
+
+@pytest.mark.parametrize("way_on", ["a closed cluster", "a new ACL", "the revoked ACLs"])
+async def test_no_topic_returns_open_to_all_because_its_acls_were_deleted(way_on):
+    here, of_orders = Restoring(), replace(KEPT, resource_name="orders")
+    here.lost.add(NOW_MS, "orders", acls={of_orders: None})
+    here.lost.add(NOW_MS + 1, "orders")
+    closed = here.context.live.file
+    here.context.live.file = replace(closed, authorizer=Mock(enabled=True, allow_without_acls=True))
+    with pytest.raises(ApiError, match="all ACLs of orders were deleted"):
+        await here.begin(at_ms=NOW_MS, is_plan=True)
+    if way_on == "a closed cluster":
+        here.context.live.file = closed
+    elif way_on == "a new ACL":
+        here.image = replace(here.image, acls={replace(of_orders, principal="User:new"): None})
+    assert (
+        await here.begin(at_ms=NOW_MS, is_plan=True, includes_revoked=way_on == "the revoked ACLs")
+    ).plan.topics == 1
     await here.tasks.stop()
