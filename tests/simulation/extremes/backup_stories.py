@@ -8,7 +8,7 @@ from crc32c import crc32c
 
 from raftkafka.model.api.backup_steps import CutStep
 from raftkafka.model.api.offsets import LATEST
-from raftkafka.model.backup import RestoreState
+from raftkafka.model.backup import UNUSED_OFFSETS_MIN, RestoreState
 from raftkafka.share import snapshot
 from raftkafka.storage.backup.names import DATA
 from tests.simulation.extremes.story import batch, new_topic, offsets, story
@@ -27,6 +27,12 @@ async def until_saved(site):
     for _ in range(2):
         before = site.image.backup.saved.complete_ms
         await _until(site, lambda before=before: site.image.backup.saved.complete_ms > before, "no point is complete")
+
+
+async def check_restored(site, place):
+    """The partition has its one record, and goes on after the offsets that a restore skips."""
+    assert await offset_of(site, place, 0) == 0, "the record is not restored"
+    assert await offset_of(site, place, LATEST) > UNUSED_OFFSETS_MIN, "offsets are reused"
 
 
 async def _saved_topic(site):
@@ -71,7 +77,7 @@ async def backups(site):
     assert await site.ask("RestoreBackup", restore_id=values.name(), topic=name), "a deleted topic cannot be restored"
     await _until(site, lambda: site.image.backup.restore.state is RestoreState.DONE, "the restore does not end")
     place = {"topic_id": site.image.topic_ids[name], "partition": 0}
-    assert await offset_of(site, place, LATEST) == 1, "the record is not restored"
+    await check_restored(site, place)
 
 
 @story("CutLogs SaveLogs SaveBackup", rounds=12, has_backup=True)

@@ -7,7 +7,7 @@ from functools import partial
 from raftkafka.metadata.decide.topics import PARTITIONS_PER_REQUEST_MAX
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.backup import RestoreState
-from tests.simulation.extremes.backup_stories import until_saved
+from tests.simulation.extremes.backup_stories import check_restored, until_saved
 from tests.simulation.extremes.messages import REQUESTS, built
 from tests.simulation.extremes.metadata_stories import registration
 from tests.simulation.extremes.story import batch, offsets, story
@@ -100,4 +100,4 @@ async def stored_names(site):
             f"no restore of {name}"
         )
         assert await site.until(lambda: site.image.backup.restore.state is RestoreState.DONE), "a restore does not end"
-    await _check_records(site, TOPIC_NAMES)
+        await check_restored(site, _place(site, name))
