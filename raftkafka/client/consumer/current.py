@@ -7,7 +7,7 @@ other case their partitions go back, but never behind a commit. `Dispatch` does 
 from __future__ import annotations
 
 import logging
-from asyncio import Task
+from asyncio import Task, current_task
 from collections.abc import Collection
 from contextlib import suppress
 from contextvars import ContextVar
@@ -134,9 +134,12 @@ class LastPoll(Current):
         return super().give_way(reads_on=not self._has_receiver_failed())
 
     def end(self, site: CallSite) -> bool:
-        """A receiver in another task may still be at work, or may have swallowed its cancellation."""
+        """A receiver in another task may still be at work, or may have swallowed its cancellation.
+
+        That holds even if it has made the call: a signal handler may have interrupted it, and started this task.
+        """
         task = self.receiver.runner
-        is_unsure = isinstance(task, Task) and task is not site.runner and (not task.done() or task.cancelling() > 0)
+        is_unsure = isinstance(task, Task) and task is not current_task() and (not task.done() or task.cancelling() > 0)
         if is_unsure or site.is_failing(self.earlier_exception):
             return self.rewind()
         return self.give_way(reads_on=True)

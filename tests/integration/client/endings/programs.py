@@ -180,6 +180,7 @@ class Program:
             consumer.subscribe(["orders"])
             while not self.is_done:
                 await self.poll(consumer, producer)
+            await consumer.commit()  # `gather` stops the consumer in another task, which leaves out the last poll
         finally:
             await asyncio.gather(consumer.stop(), producer.stop())
 

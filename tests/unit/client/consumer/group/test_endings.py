@@ -33,7 +33,7 @@ def in_task(call):
 async def test_stop_in_a_finally_block_knows_of_the_exception(consumer, coordinator, wrap, error):
     with suppress(KeyError, asyncio.CancelledError, SystemExit):
         try:
-            await poll_three(consumer)
+            await in_task(poll_three(consumer))
             if error:
                 raise error
         finally:
@@ -66,6 +66,15 @@ async def test_the_last_poll_of_another_task_counts_only_if_it_has_returned(cons
     await consumer.stop()
     assert committed(coordinator) == offset
     reader.cancel()
+
+
+async def test_a_signal_handler_that_interrupts_the_reader_does_not_speak_for_it(consumer, coordinator):
+    def on_signal():
+        return asyncio.create_task(consumer.stop())
+
+    await poll_three(consumer)
+    await on_signal()
+    assert committed(coordinator) == 0
 
 
 async def test_a_reader_that_waits_has_finished_its_records(consumer, coordinator):
