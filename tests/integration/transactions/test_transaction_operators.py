@@ -181,7 +181,7 @@ async def test_metrics_count_transactions_and_find_a_hanging_one(new_cluster: Cl
 
 async def test_the_http_api_shows_and_ends_transactions(single: Cluster) -> None:
     browser = await asyncio.to_thread(Browser, single, 1)
-    assert await browser.get("/transactions") == {"total": 0, "transactions": []}
+    assert await browser.get("/transactions") == {"total": 0, "transactions": [], "complete": True}
     assert (await browser.ask("POST", "/transactions/nobody/abort", {}))[0] == 404
     assert (await browser.get("/topics?internal=true"))["total"] == 0, "to ask makes no topic of transactions"
     await single.create_topic("orders")
