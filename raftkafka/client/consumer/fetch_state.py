@@ -36,6 +36,7 @@ class PartitionFetch:
         "paused",
         "preferred",
         "preferred_until",
+        "received_from",
         "reset_to",
         "rewound_from",
         "seeks",
@@ -57,6 +58,8 @@ class PartitionFetch:
         """The position before the records that the application may still be working on; -1 if there are none."""
         self.is_aborted = False
         """A transaction with outputs of these current records was aborted, so they cannot become done."""
+        self.received_from = -1
+        """What `current_from` was before that abort."""
         self.settled = -1
         """The offset of the last commit, or else where reading began. Only a seek goes behind it."""
         self.transacted_to = -1
@@ -155,6 +158,11 @@ class PartitionFetch:
         if has_current:
             self.current_from, self.is_aborted = offset, True
             self.buffered.end_run()
+
+    def make_up(self) -> None:
+        """A transaction has stored the aborted outputs again. The records become done as if there had been no abort."""
+        if self.is_aborted:
+            self.current_from, self.is_aborted = self.received_from, False
 
     def go_back(self, offset: int) -> None:
         if 0 <= offset < self.buffered.position:

@@ -213,7 +213,7 @@ async def test_an_abort_that_the_receiver_catches_skips_nothing(cluster, consume
     await assert_billed_once(cluster)
 
 
-@pytest.mark.parametrize("repeats", [False, True])
+@pytest.mark.parametrize("repeats", [False, True, "in an except block"])
 @pytest.mark.parametrize("collects_with", ["batch", "async for"])
 async def test_the_abort_of_a_transaction_for_collected_records_skips_none(
     cluster, consumer, producer, collects_with, repeats
@@ -228,12 +228,31 @@ async def test_the_abort_of_a_transaction_for_collected_records_skips_none(
     async with producer.transaction() as transaction:
         producer.send("bills", orders[0].value)
         await transaction.abort()
-    if repeats:
+    if repeats == "in an except block":
+        try:
+            raise KeyError
+        except KeyError:
+            await bill(producer, consumer, orders)
+        if collects_with == "async for":
+            await consumer.commit()
+    elif repeats:
         await bill(producer, consumer, orders)
     async with consumer.batch(30_000, 1) as orders:
         await bill(producer, consumer, orders)
     await bill_the_rest(producer, consumer)
     await assert_billed_once(cluster)
+
+
+async def test_a_transaction_in_a_finally_block_does_not_pass_the_records_of_an_abort(cluster, consumer, producer):
+    with suppress(KeyError):
+        async with consumer.batch(30_000) as orders:
+            try:
+                async with producer.transaction():
+                    producer.send("bills", b"dropped")
+                    raise KeyError
+            finally:
+                await bill(producer, consumer, orders[:1])
+    assert (await consumer.position(FIRST), (await cluster.committed("billing")).get(FIRST, 0)) == (0, 0)
 
 
 async def test_an_abort_does_not_go_behind_a_committed_transaction_without_offsets(consumer, producer):

@@ -107,7 +107,7 @@ class Committer:
         for each, choice in list(pending.choices.items()):
             state = choice.state
             limit = transactions.limit(state, outcome)
-            if not (may_pass_current or transactions.repeats(outcome, state)):
+            if not may_pass_current:
                 limit = state.done_to if limit is None else min(limit, state.done_to)
             if limit is None or limit >= choice.read_offset:
                 continue
@@ -140,10 +140,12 @@ class Committer:
     ) -> bool:
         """Add the offsets to a transaction. Returns and raises as `Commits.commit`."""
         held = self._postpone(pending, may_pass_current, outcome)
-        if aborted := {each: choice for each, choice in held.items() if choice.state.is_aborted}:
+        aborted = {each: choice for each, choice in held.items() if choice.state.is_aborted}
+        if aborted and may_pass_current:
             late = self._pending(aborted, are_given=pending.are_given)
             outcome.late_offsets.append(partial(self._commit_if_repeated, outcome, late))
-        self._transactions.commit_in(outcome, pending)
+        repeated = () if may_pass_current else [each.state for each in aborted.values()]
+        self._transactions.commit_in(outcome, pending, repeated)
         with self._raising_losses():
             return await self._commits.commit(pending, timeout_s=timeout_s, writer=writer)
 

@@ -38,6 +38,7 @@ class _Share:
 
     def __init__(self, on_end: Callable[[bool], None]) -> None:
         self.commits: list[PendingCommit] = []
+        self.repeated: set[PartitionFetch] = set()
         self.has_sends = False
         self.is_related = False
         """It has offsets, or sends from the reader's context. Otherwise it may have nothing to do with the consumer."""
@@ -88,8 +89,12 @@ class OpenTransactions:
         share.has_sends = True
         share.is_related = share.is_related or self._outputs in WATCHING.get()
 
-    def commit_in(self, outcome: TransactionOutcome, pending: PendingCommit) -> None:
+    def commit_in(
+        self, outcome: TransactionOutcome, pending: PendingCommit, repeated: Collection[PartitionFetch]
+    ) -> None:
+        """`repeated`: partitions with aborted records whose offsets are postponed, because the program handles an exception."""
         share = self._join(outcome)
+        share.repeated.update(repeated)
         share.commits.append(pending)
         share.is_related = True
 
@@ -136,6 +141,8 @@ class OpenTransactions:
                 self._abort(share, state, start)
             elif share.has_sends and share.is_related:
                 state.transacted_to = state.buffered.position
+                if state in share.repeated:
+                    state.make_up()
         if not is_committed:
             self._fetcher.found()
 
@@ -149,6 +156,8 @@ class OpenTransactions:
                 return  # going back would put the outputs into the reader's own transaction twice
         if 0 <= offset < state.buffered.position:
             _log.info("%s: a transaction was aborted, so offset %d is not done", state.topic_partition, offset)
+            received_from = state.received_from if state.is_aborted else state.current_from
             if is_repeatable := start >= state.done_to:
                 self._reader._reopen(state)
             state.abort_from(offset, is_repeatable=is_repeatable)
+            state.received_from = received_from if is_repeatable else offset

@@ -35,13 +35,13 @@ class Outcome:
         return {
             tuple(place)
             for at, (kind, *facts) in enumerate(events)
-            if kind in ("returns", "commits", "commits while failing") and self._counts(events, at)
+            if kind in ("returns", "commits") and self._counts(events, at)
             for place in received[facts[0]]
         }
 
     def _counts(self, events: list[list], at: int) -> bool:
         """Whether the delivery is done by this event, with all outputs that it has sent before."""
-        kind, delivery, transaction = [*events[at], None][:3]
+        _, delivery, transaction = [*events[at], None][:3]
         ended = {None, *[each[1] for each in events if each[0] == "ends the transaction"]}
         seen = {each[1] for each in events if each[0] == "sees the failure"}
         sends = [each[2:] for each in events[:at] if each[:2] == ["sends", delivery]]
@@ -50,15 +50,11 @@ class Outcome:
             for number, within in sends
             if not (number in self.bills and within in ended) and not (number in seen and within is None)
         ]
-        if transaction not in ended:
-            return False
-        # A transaction that sends again, and has the offsets, makes up for an aborted one.
-        has_stored = transaction is not None and any(
-            each[0] == "sends" and each[3] == transaction and each[2] in self.bills for each in events[:at]
-        )
-        if missing and has_stored:
-            return all(within not in (None, transaction) for _, within in missing)
-        return not missing and kind != "commits while failing"
+        # A later transaction that sends again, and asks for the offsets, makes up for an aborted one.
+        stored = {each[3] for each in events if each[0] == "sends" and each[2] in self.bills} & ended
+        asking = [each[2] for each in events[: at + 1] if each[0].startswith("commits") and each[1] == delivery]
+        repeated = max([each for each in asking if each is not None and each in stored], default=-1)
+        return transaction in ended and all(within is not None and within < repeated for _, within in missing)
 
     def passed(self) -> set[tuple[int, int]]:
         """The records that a stored offset has passed while they were not done."""
