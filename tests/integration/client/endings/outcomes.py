@@ -79,11 +79,15 @@ class Outcome:
         return found
 
     def left_out(self) -> set[tuple[int, int]]:
-        """The records that automatic commits have not stored, although they were done and no output has failed."""
+        """The records that automatic commits have not stored, although their receiver has returned and no output has failed.
+
+        A `commit()` does not count here, because it is postponed if a transaction is open.
+        """
         sent = {each[2] for each in self.events if each[0] == "sends"}
         if self.program.auto_commit_ms is None or self.program.transactions == "spanning" or sent != self.bills:
             return set()
-        return {place for place in self.done(self.events) if place[1] >= max(self.histories[place[0]], default=0)}
+        done = self.done([each for each in self.events if each[0] != "commits"])
+        return {place for place in done if place[1] >= max(self.histories[place[0]], default=0)}
 
     def __str__(self) -> str:
         return f"{self.program}\n  events {self.events}\n  bills {self.bills}\n  stored offsets {self.histories}"
