@@ -27,7 +27,7 @@ import asyncio, os, sys, threading, time
 from raftkafka.client import RejectRecord
 
 def plain(record):
-    print(record.topic, record.value.decode(), flush=True)
+    os.write(1, f"{record.topic} {record.value.decode()}\\n".encode())  # `print` would mix the lines of two threads
     if record.value == b"2":
         raise RejectRecord
 
