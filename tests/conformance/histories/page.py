@@ -1,4 +1,4 @@
-"""Makes the manual's page of differences from the list in `known.py`: `python -m tests.conformance.histories.page`."""
+"""Makes the manual's page of differences from the list in `known/`: `python -m tests.conformance.histories.page`."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.support.paths import ROOT
 PAGE: Final = ROOT / "docs" / "reference" / "kafka-differences.md"
 
 _HEAD: Final = """\
-<!-- Generated from tests/conformance/histories/known.py by `python -m tests.conformance.histories.page`. -->
+<!-- Generated from tests/conformance/histories/known/ by `python -m tests.conformance.histories.page`. -->
 
 # Differences from Apache Kafka
 

@@ -1,1 +1,1 @@
-"""The matchers of the differences in `known.py`, and the models from which they compute raftkafka's answers."""
+"""The matchers of the differences in `known/`, and the models from which they compute raftkafka's answers."""

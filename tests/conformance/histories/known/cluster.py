@@ -1,0 +1,143 @@
+"""The differences in features, connections, rights, configs and administration."""
+
+from typing import Final
+
+from tests.conformance.histories.expected import consumers
+from tests.conformance.histories.known.entry import Known
+
+KNOWN: Final = (
+    Known(
+        "delegation tokens",
+        "The APIs are listed in ApiVersions and refuse every request, as in a Kafka cluster without a token secret.",
+        "Tokens are not implemented.",
+    ),
+    Known(
+        "Streams groups, telemetry, Kerberos",
+        "These are not supported.",
+        "They are not implemented.",
+    ),
+    Known(
+        "SASL PLAIN",
+        "Without TLS, a node offers this mechanism only on loopback or with `allow.insecure.listeners=true`.",
+        "PLAIN sends the password as it is.",
+    ),
+    Known(
+        "compression levels",
+        "These are not supported. See [topic configs](configuration.md#topic-configs).",
+        "They are not implemented.",
+    ),
+    Known(
+        "invalid broker configs",
+        "An invalid value for a dynamic broker config fails with INVALID_CONFIG. Kafka answers INVALID_REQUEST.",
+        "Topics and groups get the same code. No retry can succeed.",
+    ),
+    Known(
+        "connection limits",
+        "The [limits](../operations/sizing.md#connections) have no form for one listener, and do not apply to the cluster "
+        "secret. A client above `max.connections` is closed, where Kafka lets it wait. One above the quota of its address "
+        "waits up to 10 s, where Kafka closes it. An unknown broker config is refused, where Kafka stores it.",
+        "Nodes and the operator must get in during a flood, so every connection is accepted. No plug-in reads other keys.",
+    ),
+    Known(
+        "very long strings",
+        "A request of a flexible version with a string of 32 KiB to 1 MiB gets a response. Kafka closes the connection.",
+        "The client can show the error to its user.",
+        consumers.long_string_is_answered,
+        is_about_rights=True,
+    ),
+    Known(
+        "group configs",
+        "`streams.*`, `share.assignment.interval.ms` and `*.assignor.offload.enable` are checked and stored, but have no "
+        "effect. `share.retry.backoff.ms` and `share.retry.backoff.max.ms` exist only here. At most "
+        "10,000 groups have configs, with ids of up to 512 characters and values of up to 255. An invalid `group.consumer.*` "
+        "or `group.share.*` broker setting causes a warning, and the bounds of share groups may be lower than Kafka allows.",
+        "Every node holds all configs in memory, and a settings file that earlier releases accepted must keep working.",
+    ),
+    Known(
+        "feature levels",
+        "`metadata.version` uses raftkafka's [own levels](../operations/compatibility.md#feature-levels). When `metadata.version` is "
+        "4 or higher, the cluster reports `transaction.version=2`. Clients can still use the older transaction protocol. "
+        "From level 6 on, it reports `group.version=1`, and from level 7 on, `share.version=2`.",
+        "The levels describe raftkafka's formats, which are not Kafka's.",
+    ),
+    Known(
+        "unset replication settings",
+        "`default.replication.factor` and `min.insync.replicas` [follow the number of brokers](../operations/durability.md#defaults-that-follow-the-brokers). "
+        "In Kafka, both are 1.",
+        "A cluster of three brokers must not lose acknowledged records with one disk.",
+    ),
+    Known(
+        "ListGroups and ListTransactions in an outage",
+        "While a partition of the coordinators' topic has no leader, every broker answers COORDINATOR_NOT_AVAILABLE. Kafka "
+        "answers without an error.",
+        "The list lacks the groups or transactions of that partition.",
+    ),
+    Known(
+        "ACLs that cannot match",
+        "CreateAcls fails with INVALID_REQUEST for a host that is neither `*` nor a client's address or network, a principal "
+        "whose type is not `User`, and a name or prefix that no topic can have. Kafka stores such ACLs.",
+        "A DENY that never matches looks like a protection and is none.",
+    ),
+    Known(
+        "spellings in ACLs",
+        "An IPv6 host matches in every spelling, and a certificate's user also in the spelling of release 0.2.0. In Kafka, "
+        "only Java's spelling matches.",
+        "Each spelling means the same host or certificate, and ACLs of earlier releases must keep matching.",
+    ),
+    Known(
+        "OffsetCommit version 1, DescribeConfigs version 0",
+        "These versions are supported, although Kafka 4 has removed them.",
+        "sarama 1.3x and the Java clients 0.11 and 1.0 need them.",
+    ),
+    Known(
+        "broker loggers",
+        "The [loggers](cli.md#log-levels) have raftkafka's names, such as `root` and `raftkafka.groups`.",
+        "Kafka's loggers are named after its classes.",
+    ),
+    Known(
+        "DescribeConfigs of a broker",
+        "Keys of missing features are left out. `log.retention.ms` and `log.roll.ms` show the value in force where Kafka "
+        "shows null. Some numbers have the type LONG instead of INT, and `compression.gzip.level` is 1.",
+        "The response describes the settings that the node uses.",
+    ),
+    Known(
+        "AlterReplicaLogDirs",
+        "Moving a replica to another directory fails with UNSUPPORTED_VERSION.",
+        "The move is not implemented.",
+    ),
+    Known(
+        "empty cleanup policy",
+        "A topic's `cleanup.policy` may be empty when `metadata.version` is 4 or higher. The broker's "
+        "`log.cleanup.policy` cannot be empty.",
+        "Nodes of lower levels do not accept an empty policy.",
+    ),
+    Known(
+        "request size",
+        "A request may name at most 20,000 items, such as topics, partitions and groups. Records do not count. "
+        "ConsumerGroupHeartbeat may name 200,000. ShareFetch and ShareAcknowledge may name 100,000, including acknowledged "
+        "ranges, and one range has at most 131,072 acknowledge types.",
+        "One event loop serves a node, so a larger request would delay all others.",
+    ),
+    Known("CreateTopics with `validateOnly`", "The response has no topic id.", "No topic is created."),
+    Known(
+        "IncrementalAlterConfigs",
+        "An unknown operation fails with INVALID_REQUEST instead of UNKNOWN_SERVER_ERROR.",
+        "The fault is in the request.",
+    ),
+    Known(
+        "UpdateFeatures",
+        "An unknown feature fails with INVALID_REQUEST instead of INVALID_UPDATE_VERSION.",
+        "The name is wrong, not the level.",
+    ),
+    Known(
+        "UnregisterBroker",
+        "A broker that holds replicas, or that is a running Raft voter, is refused with INVALID_REQUEST. "
+        "[`rk cluster remove`](cli.md#balance-drain-and-remove) removes such a broker.",
+        "Kafka leaves the replicas assigned to a broker that no longer exists. Here every node is also part of Raft.",
+    ),
+    Known(
+        "error messages",
+        "Some responses explain an error where Kafka sends only the code.",
+        "Clients show the text to their users.",
+    ),
+)

@@ -1,0 +1,50 @@
+"""The differences in committed offsets."""
+
+from typing import Final
+
+from tests.conformance.histories.expected import coordinators, starts
+from tests.conformance.histories.known.entry import Known
+
+KNOWN: Final = (
+    Known(
+        "consumer protocol: expiry of offsets",
+        "The retention of an empty group's offsets counts from when the group became empty, or from a later commit. "
+        "Kafka counts from each commit.",
+        "A group with rare commits would lose its offsets during a short stop. Classic groups have the same rule.",
+    ),
+    Known(
+        "OffsetCommit to an unknown group",
+        "A member's commit fails with ILLEGAL_GENERATION in every version. Kafka sends GROUP_ID_NOT_FOUND from version 9 on.",
+        "ILLEGAL_GENERATION makes a consumer join again, while GROUP_ID_NOT_FOUND ends it.",
+        coordinators.commit_to_no_group,
+    ),
+    Known(
+        "consumer protocol: commit for a deleted topic",
+        "While a member holds a partition of a deleted topic, its commit by name for another partition with that number "
+        "fails with UNKNOWN_TOPIC_OR_PARTITION, unless it holds that one too. Kafka stores the offset.",
+        "The name may be that of a new topic, whose first records the group would then skip.",
+        coordinators.commit_for_deleted_topic,
+        diverges=True,
+    ),
+    Known(
+        "OffsetFetch of all topics",
+        "With `require_stable`, a partition whose first offset is in an open transaction gets UNSTABLE_OFFSET_COMMIT. Kafka "
+        "leaves the partition out.",
+        "A consumer that finds no offset starts from its reset position, and may process records twice.",
+        coordinators.first_offset_is_unstable,
+    ),
+    Known(
+        "OffsetFetch of an added partition",
+        "A group that had offsets in the topic before gets the partition's earliest offset, until it commits there. Kafka "
+        "answers -1.",
+        "With `auto.offset.reset=latest`, the group would skip what was written before its consumers noticed the partition.",
+        starts.added_partition_has_a_start,
+    ),
+    Known(
+        "negative offsets",
+        "A commit of a negative offset fails with INVALID_REQUEST, before the member and the transaction are checked.",
+        "No record has a negative offset, and -1 in an OffsetFetch response means that nothing is committed.",
+        coordinators.negative_offset,
+        diverges=True,
+    ),
+)
