@@ -6,8 +6,8 @@ import asyncio
 from functools import partial
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.groups.description_budget import DescriptionBudget
 from raftkafka.broker.handlers.group_members import check_group_id, client_of
-from raftkafka.broker.handlers.groups import ANSWER_MAX_BYTES
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.responses.pending import results_of
 from raftkafka.broker.turns import in_slices
@@ -59,15 +59,14 @@ class ConsumerGroupsHandler:
     async def describe(
         self, context: RequestContext, request: api.ConsumerGroupDescribe
     ) -> api.ConsumerGroupDescribeResponse:
-        found = await in_slices(self._describe_all, request)
+        found = await in_slices(self._describe_all, request, DescriptionBudget(context))
         groups = await results_of(found)
         return api.ConsumerGroupDescribeResponse(groups=tuple(groups))
 
-    def _describe_all(self, request: api.ConsumerGroupDescribe) -> list[_Described]:
+    def _describe_all(self, request: api.ConsumerGroupDescribe, budget: DescriptionBudget) -> list[_Described]:
         found: list[_Described] = []
-        left_bytes = ANSWER_MAX_BYTES
         for group_id in sliced(request.group_ids):
-            if left_bytes <= 0:
+            if not budget.has_room_for(group_id):
                 found.append(api.DescribedConsumerGroup(group_id=group_id, error_code=ErrorCode.MESSAGE_TOO_LARGE))
                 continue
             try:
@@ -78,7 +77,7 @@ class ConsumerGroupsHandler:
             except ApiError as error:
                 found.append(_refused(group_id, error.code, error.message))
                 continue
-            left_bytes -= _size_of(described)
+            budget.spend(group_id, _size_of(described))
             # An epoch that is not committed could go back (G2).
             found.append(shard.consumers.once_committed(group, described, partial(_refused, group_id)))
         return found

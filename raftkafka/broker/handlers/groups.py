@@ -1,7 +1,4 @@
-"""FindCoordinator, ListGroups, DescribeGroups, DescribeMemberSoftware, DeleteGroups. Layer 3.
-
-A request may name one large group many times: descriptions stop at ANSWER_MAX_BYTES, so that no answer outgrows memory or its frame.
-"""
+"""FindCoordinator, ListGroups, DescribeGroups, DescribeMemberSoftware, DeleteGroups. Layer 3."""
 
 from __future__ import annotations
 
@@ -10,6 +7,7 @@ from typing import Final
 
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.groups.description_budget import DescriptionBudget
 from raftkafka.broker.handlers.group_members import check_group_id
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
@@ -25,8 +23,6 @@ from raftkafka.model.slices import sliced
 
 _KEY_TYPE_SHARE: Final = 2
 """Only Kafka's brokers ask for it."""
-ANSWER_MAX_BYTES: Final = 8 << 20
-"""Approximate size limit of a response; the last description may exceed it. Later groups need another request."""
 
 
 class GroupsHandler:
@@ -100,14 +96,14 @@ class GroupsHandler:
 
     def describe(self, context: RequestContext, request: api.DescribeGroups) -> api.DescribeGroupsResponse:
         groups: list[api.DescribedGroup] = []
-        left_bytes, is_native = ANSWER_MAX_BYTES, context.kafka_version < 0
+        budget, is_native = DescriptionBudget(context), context.kafka_version < 0
         for group_id in sliced(request.groups):
-            if left_bytes <= 0:
+            if not budget.has_room_for(group_id):
                 groups.append(api.DescribedGroup(group_id=group_id, error_code=ErrorCode.MESSAGE_TOO_LARGE))
                 continue
             described = self._describe(group_id, request.include_history, is_native)
             groups.append(described)
-            left_bytes -= _size_of(described)
+            budget.spend(group_id, _size_of(described))
         return api.DescribeGroupsResponse(groups=tuple(groups))
 
     def _describe(self, group_id: GroupId, include_history: bool, is_native: bool) -> api.DescribedGroup:

@@ -10,11 +10,11 @@ from functools import partial
 from typing import Final, TypeVar
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
+from raftkafka.broker.groups.description_budget import DescriptionBudget
 from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.broker.groups.share_groups import check_fields
 from raftkafka.broker.groups.share_states import StoredPartition, StoredTopic
 from raftkafka.broker.handlers.group_members import check_group_id, client_of
-from raftkafka.broker.handlers.groups import ANSWER_MAX_BYTES
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.shares.descriptions import ShareDescriptions
 from raftkafka.broker.turns import in_slices
@@ -71,24 +71,23 @@ class ShareGroupsHandler:
     async def describe(
         self, context: RequestContext, request: api.ShareGroupDescribe
     ) -> api.ShareGroupDescribeResponse:
-        found = await in_slices(self._describe_all, request)
+        found = await in_slices(self._describe_all, request, DescriptionBudget(context))
         return api.ShareGroupDescribeResponse(groups=tuple([await _ready(each) for each in found]))
 
     def _describe_all(
-        self, request: api.ShareGroupDescribe
+        self, request: api.ShareGroupDescribe, budget: DescriptionBudget
     ) -> list[api.DescribedShareGroup | asyncio.Future[api.DescribedShareGroup]]:
         found: list[api.DescribedShareGroup | asyncio.Future[api.DescribedShareGroup]] = []
-        left_bytes = ANSWER_MAX_BYTES
         for group_id in sliced(request.group_ids):
             try:
-                if left_bytes <= 0:
+                if not budget.has_room_for(group_id):
                     raise ApiError(ErrorCode.MESSAGE_TOO_LARGE, "the preceding groups have filled the response")
                 shares = self._shard_of(group_id).shares
                 group, described = shares.described(group_id, include_history=request.include_history)
             except ApiError as error:
                 found.append(_refused(group_id, error.code, error.message))
                 continue
-            left_bytes -= _size_of(described)
+            budget.spend(group_id, _size_of(described))
             found.append(shares.once_committed(group, described, partial(_refused, group_id)))
         return found
 

@@ -10,7 +10,8 @@ from crc32c import crc32c
 
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.groups import coordinator
-from raftkafka.broker.handlers.groups import ANSWER_MAX_BYTES, GroupsHandler
+from raftkafka.broker.groups.description_budget import ANSWER_MAX_BYTES
+from raftkafka.broker.handlers.groups import GroupsHandler
 from raftkafka.broker.handlers.topics import TopicsHandler
 from raftkafka.group.records import CommittedOffset, GroupRecord, OffsetRecord, encode
 from raftkafka.model.api.committed_offsets import (
