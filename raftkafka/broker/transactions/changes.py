@@ -120,6 +120,9 @@ class Change:
         self._is_storing = False
         if code is _NONE and decision.error is not _NONE:
             self._wait()  # it has aborted the open transaction, and goes on once that is complete
+        elif code is ErrorCode.INVALID_COMMIT_OFFSET_SIZE:
+            # The state does not fit in a batch. As in Kafka, the code of a group's offsets is not used for that.
+            self.answer.set_result((ErrorCode.UNKNOWN_SERVER_ERROR, None))
         else:
             self.answer.set_result((code, decision.store))
 

@@ -107,7 +107,11 @@ TXN_OFFSET_COMMIT: Final = Api(
         rows("topics", OffsetCommitTopicResponse, Field("name", STRING), Field("partitions", array(_STORED.kind))),
     ),
     asks=_with_version,
-    errors=((ErrorCode.TRANSACTION_ABORTABLE, ErrorCode.INVALID_TXN_STATE, 3),),
+    errors=(
+        (ErrorCode.TRANSACTION_ABORTABLE, ErrorCode.INVALID_TXN_STATE, 3),
+        # Old Java producers take a loading coordinator for a fatal error (KAFKA-7296).
+        (ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_NOT_AVAILABLE, 1),
+    ),
 )
 END_TXN: Final = Api(
     low=0,

@@ -104,3 +104,10 @@ async def test_a_request_without_a_new_producer_id_fails_alone(shop, monkeypatch
         with pytest.raises(ApiError, match="no ids"):
             await shard.begin("other", timeout_ms=1_000, asked=(-1, -1))
     assert (await end(shop))[0] is E.NONE
+
+
+async def test_a_transaction_that_outgrows_a_batch_is_refused_as_in_kafka(shop, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(type(shop.shard.log), "batch_max_bytes", 70)
+        assert await add(shop) is E.UNKNOWN_SERVER_ERROR
+    assert await add(shop) is E.NONE
