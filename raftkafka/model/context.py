@@ -14,6 +14,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.fetch_memory import FetchAccount
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, NodeId
+from raftkafka.model.refused_batches import RefusedBatches
 
 ANONYMOUS: Final = "ANONYMOUS"
 CONSOLE_CLIENT_ID: Final = "raftkafka-console"
@@ -52,6 +53,8 @@ class RequestContext:
     """Name and version of the client library (KIP-511); empty if a Kafka client does not report them."""
     unanswered: ErrorCode = ErrorCode.NONE
     """The first error of a request that has no response (acks=0). The connection resets it."""
+    refused_batches: RefusedBatches = field(default_factory=RefusedBatches)
+    """Whatever refuses a row of a Produce request notes it here, before the next request is appended."""
     throttled_s: float = 0.0
     """Set by a handler. The connection stops reading for this long and resets the field (KIP-219)."""
     appending: Awaitable[object] | None = None

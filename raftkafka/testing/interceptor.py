@@ -69,7 +69,7 @@ class NodeInterceptor:
         self.narrator.closed(context, reason)
 
     def needs_dispatch(self, context: RequestContext, api: type[Request]) -> bool:
-        return not _is_own(context) and self._injection.must_see(context, api)
+        return not _is_own(context) and self._injection.must_see(api)
 
     def fetched(self, context: RequestContext, in_session: Fetch | None, served: Served) -> None:
         if _is_own(context):

@@ -24,6 +24,7 @@ from raftkafka.model.bad_records import BadRecordsError
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.refused_batches import start_of
 from raftkafka.model.slices import pause, sliced_rows
 from raftkafka.ports.clock import Clock
 from raftkafka.replica.append_rules import check_writer
@@ -51,7 +52,7 @@ class ProduceHandler:
         for position, wanted in enumerate(rows):
             if position:
                 pause()
-            partition = self._append_row(wanted, acks == ALL, responses)
+            partition = self._append_row(context, wanted, acks == ALL, responses)
             # Before the next mark: during a pause the batch may be committed, or truncated by a new leader.
             if (
                 acks == ALL
@@ -71,7 +72,11 @@ class ProduceHandler:
         return pending.start(max(0, request.timeout_ms) / 1000)
 
     def _append_row(
-        self, wanted: ProducePartition, needs_isr: bool, responses: list[ProducePartitionResponse]
+        self,
+        context: RequestContext,
+        wanted: ProducePartition,
+        needs_isr: bool,
+        responses: list[ProducePartitionResponse],
     ) -> Partition | None:
         """Append a row and add its response. Return its partition, unless the row is refused."""
         partition = self._find((wanted.topic_id, wanted.partition))
@@ -82,14 +87,16 @@ class ProduceHandler:
                 raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
             if type(wanted) is CheckedPartition and wanted.verdict is not None:
                 check_writer(partition.appender, wanted.leader_epoch, False, True)
-                responses.append(self._refusal(wanted, partition, wanted.verdict))
+                responses.append(self._refusal(context, wanted, partition, wanted.verdict))
                 return None
+            if context.refused_batches.behind or partition.behind_uncommitted:
+                _check_batch_before(context, wanted, partition, needs_isr)
             now_ms, is_checked = self._clock.now_ms(), type(wanted) is CheckedPartition
             appended = partition.append(
                 wanted.records, wanted.leader_epoch, needs_isr, now_ms, is_checked=is_checked, is_client=True
             )
         except ApiError as error:
-            responses.append(self._refusal(wanted, partition, error))
+            responses.append(self._refusal(context, wanted, partition, error))
             return None
         responses.append(
             ProducePartitionResponse(
@@ -103,7 +110,7 @@ class ProduceHandler:
         return partition
 
     def _refusal(
-        self, wanted: ProducePartition, partition: Partition | None, error: ApiError
+        self, context: RequestContext, wanted: ProducePartition, partition: Partition | None, error: ApiError
     ) -> ProducePartitionResponse:
         """The error, with the bad records of a batch (KIP-467), or with the leader that the image knows if the client asked
         the wrong broker (KIP-951).
@@ -112,6 +119,7 @@ class ProduceHandler:
         state = self._store.image.partition(key)
         if state is None and code is ErrorCode.NOT_LEADER_OR_FOLLOWER:
             code = ErrorCode.UNKNOWN_TOPIC_ID
+        context.refused_batches.note(wanted.partition, wanted.records, code)
         response = ProducePartitionResponse(
             topic_id=key.topic_id, partition=key.partition, error_code=code, error_message=error.message
         )
@@ -128,6 +136,21 @@ class ProduceHandler:
             current_leader=state.leader,
             current_leader_epoch=state.leader_epoch,
         )
+
+
+def _check_batch_before(
+    context: RequestContext, wanted: ProducePartition, partition: Partition, needs_isr: bool
+) -> None:
+    """Raise the error of the producer's previous batch, if that was refused for a passing reason and is not in the log."""
+    if (start := start_of(wanted.partition, wanted.records)) is None:
+        return
+    check_writer(partition.appender, wanted.leader_epoch, needs_isr, True)
+    code, numbers = context.refused_batches.behind.pop(start, None), start[1:]
+    if numbers in partition.behind_uncommitted:
+        partition.behind_uncommitted.remove(numbers)
+        code = code or ErrorCode.NOT_LEADER_OR_FOLLOWER
+    if code is not None and partition.log.producers.lacks_batch_before(*numbers):
+        raise ApiError(code, "the producer's previous batch was refused with this error, and must come first")
 
 
 def _invalid_acks(request: Produce) -> ProduceResponse:

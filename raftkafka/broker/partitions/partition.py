@@ -119,6 +119,8 @@ class Partition:
             node_id=node_id, now=now, lag_time_max_s=lag_time_max_s, backlog=backlog, has_registry=has_registry
         )
         self._refusal: DiskFullError | None = None
+        self.behind_uncommitted: set[tuple[int, int, int]] = set()
+        """The batches behind those that were not committed when this replica last gave up the lead, as in `next_batches`."""
         self.saved_log_start = log.log_start_offset
         """A log start that survives a crash. `replication.log_starts` raises it while this replica follows."""
         self.follower_starts = FollowerStarts()
@@ -217,6 +219,8 @@ class Partition:
         """Follow the leader that the image names, if any."""
         if self.leader is not None:
             self._refusal = self.space.refusal
+            if self.high_watermark < self.appender.log_end_offset:
+                self.behind_uncommitted = self.log.producers.next_batches(self.high_watermark)
             _log.debug("%s: no longer leading, epoch %d", self, state.leader_epoch)
         self._roles.follow(self, state)
         self.waiting_syncs.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)

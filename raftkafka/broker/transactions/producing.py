@@ -168,6 +168,8 @@ class TransactionalProduce:
                             refused[at] = code
                 elif code is not _NONE:
                     refused |= dict.fromkeys(places, code)
+            for at, code in refused.items():
+                context.refused_batches.note(request.partitions[at].partition, request.partitions[at].records, code)
             left = tuple([each for at, each in enumerate(request.partitions) if at not in refused])
             return refused, await in_slices(self._append, context, replace(request, partitions=left)) if left else None
         finally:

@@ -22,9 +22,8 @@ from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch
 from raftkafka.model.context import RequestContext
-from raftkafka.model.errors import CorruptionError, ErrorCode
+from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import TopicIdPartition
-from raftkafka.record.header import read_header
 from raftkafka.testing.faults.plan import Effect, FaultPlan, Rule
 from raftkafka.testing.faults.rows import fails_by_row, names_topics, refusal, refused_row
 from raftkafka.testing.faults.shares import ShareInjection
@@ -51,8 +50,6 @@ class Injection:
         self._topic_of = partial(topic_of, store)
         self._sessions: dict[int, set[TopicIdPartition]] = {}
         self._shares = ShareInjection(self._topic_of)
-        self._first_batch_failed: dict[tuple[TopicIdPartition, int], tuple[int, str]] = {}
-        """By partition and producer id: the epoch, and the connection on which later batches may be in flight."""
 
     def begin(self, context: RequestContext, request: Request) -> Outcome:
         """Refuse the request or pass it on."""
@@ -64,7 +61,7 @@ class Injection:
         if isinstance(request, ShareFetch | ShareAcknowledge):
             held = {each for each in topics if api is ShareFetch and self._take("hold", context, request, {each})}
             return self._shares.begin(request, proceed, rule, held)
-        if isinstance(request, Produce) and (rule is not None or self._first_batch_failed):
+        if isinstance(request, Produce) and rule is not None:
             return self._produce(context, request, rule)
         if rule is None:
             return proceed(request)
@@ -78,10 +75,9 @@ class Injection:
             return refusal(api, rule.error)
         return refuse_rows(request, proceed, partial(self._error, rule), partial(refused_row, request))
 
-    def must_see(self, context: RequestContext, api: type[Request]) -> bool:
-        """Whether `begin` or `finish` may change the connection's next request of this API."""
-        failed_on = [address for _, address in self._first_batch_failed.values()] if api is Produce else []
-        return self._plan.affects(api) or context.client_address in failed_on
+    def must_see(self, api: type[Request]) -> bool:
+        """Whether `begin` or `finish` may change the next request of this API."""
+        return self._plan.affects(api)
 
     def may_change_response(self, context: RequestContext, request: Request) -> bool:
         """If so, the response goes through `finish`, and otherwise through `note`."""
@@ -136,9 +132,10 @@ class Injection:
 
     # Produce
 
-    def _produce(self, context: RequestContext, request: Produce, rule: Rule | None) -> Outcome:
+    def _produce(self, context: RequestContext, request: Produce, rule: Rule) -> Outcome:
         def why_not(row: ProducePartition) -> ErrorCode:
-            code = self._in_sequence(context, row, self._error(rule, row))
+            if code := self._error(rule, row):
+                context.refused_batches.note(row.partition, row.records, code)
             if not request.acks:
                 context.unanswered = context.unanswered or code
             return code
@@ -146,21 +143,6 @@ class Injection:
         proceed = partial(self._dispatch, context)
         outcome = refuse_rows(request, proceed, why_not, partial(refused_row, request))
         return outcome if request.acks else None
-
-    def _in_sequence(self, context: RequestContext, row: ProducePartition, code: ErrorCode) -> ErrorCode:
-        """A log accepts any sequence number from a new producer, so its second batch would overtake a failed first one."""
-        try:
-            header = read_header(row.records)
-        except CorruptionError:
-            return code
-        producer = TopicIdPartition(row.topic_id, row.partition), header.producer_id
-        if header.producer_id >= 0 and header.base_sequence == 0:
-            self._first_batch_failed.pop(producer, None)
-            if code.retriable:
-                self._first_batch_failed[producer] = header.producer_epoch, context.client_address
-        elif self._first_batch_failed.get(producer) == (header.producer_epoch, context.client_address):
-            return code or ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
-        return code
 
     # Fetch
 

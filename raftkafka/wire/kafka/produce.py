@@ -16,6 +16,7 @@ from raftkafka.model.bad_records import Allowance, BadRecords
 from raftkafka.model.encoding.kafka_types import FlexibleWriter, unsigned_varint
 from raftkafka.model.errors import ErrorCode, ProtocolError
 from raftkafka.model.ids import NO_EPOCH, NodeId, PartitionIndex, TopicId
+from raftkafka.model.refused_batches import NUMBERS_BYTES
 from raftkafka.model.slices import sliced_rows
 from raftkafka.wire.kafka import record_errors
 from raftkafka.wire.kafka.api import TopicNames
@@ -88,8 +89,9 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
             ):
                 refused[index] = ErrorCode.UNSUPPORTED_COMPRESSION_TYPE
             if index in refused or not exists:  # the log of a deleted topic stays open for a moment
-                # The broker needs the flags to check the rights, which come first. It cannot append this stub.
-                records = records[: _ATTRIBUTES_AT + 1]
+                # The broker needs the flags to check the rights, which come first, and the producer's numbers to note
+                # the refusal. It cannot append this stub.
+                records = records[:NUMBERS_BYTES]
             partitions.append(
                 ProducePartition(
                     topic_id=topic_id, partition=PartitionIndex(index), leader_epoch=NO_EPOCH, records=records

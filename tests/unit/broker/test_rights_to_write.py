@@ -22,7 +22,7 @@ def batch(attributes=0):
     return made
 
 
-def codes(at, topic_id, records):
+def codes(at, topic_id, records, context=None):
     """The result of a request with one odd row, from a user who may write only to the topic `own`."""
     rows = [ProducePartition(topic_id=OWN, partition=0, records=memoryview(batch()))] * ROWS
     rows[at] = ProducePartition(topic_id=topic_id, partition=0, records=memoryview(records))
@@ -32,7 +32,7 @@ def codes(at, topic_id, records):
             topics={each: SimpleNamespace(name=each.decode().strip(), configs={}) for each in (OWN, FOREIGN)}
         ),
         settings=None,
-        context=RequestContext(listener="", client_address=""),
+        context=context or RequestContext(listener="", client_address=""),
         api="PRODUCE",
     )
 
@@ -56,3 +56,10 @@ def test_a_row_of_a_foreign_topic_is_refused_alone(at):
 def test_a_transactional_batch_without_an_id_refuses_all_rows(at, before):
     records = batch() * before + batch(TRANSACTIONAL)
     assert codes(at, OWN, records) == [ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED] * ROWS
+
+
+@pytest.mark.parametrize(("topic_id", "passed_on"), [(b"new".ljust(16), [ErrorCode.UNKNOWN_TOPIC_ID]), (FOREIGN, [])])
+def test_the_refusal_of_an_unknown_topic_is_noted_for_the_batch_behind(topic_id, passed_on):
+    context = RequestContext(listener="", client_address="")
+    codes(0, topic_id, batch(), context)
+    assert list(context.refused_batches.behind.values()) == passed_on

@@ -114,7 +114,7 @@ def test_no_batch_overtakes_a_failed_first_one(broker, link, ways, next_epoch):
 
     broker.fail("Produce", "NOT_ENOUGH_REPLICAS")
     assert write(link, numbered(0)) == ErrorCode.NOT_ENOUGH_REPLICAS
-    assert write(link, numbered(1)) == ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+    assert write(link, numbered(1)) == ErrorCode.NOT_ENOUGH_REPLICAS
     with Link(broker.bootstrap) as other:
         other.produce("orders")
         write_plain(other, ways)

@@ -62,9 +62,9 @@ class Leader:
             raise code
         return SimpleNamespace(topics=[SimpleNamespace(partitions=[SimpleNamespace(error_code=code)])])
 
-    def send(self, *rows, adds=False, acks=1, name="shop"):
+    def send(self, *rows, adds=False, acks=1, name="shop", context=None):
         request = Produce(acks=acks, timeout_ms=1, partitions=rows, transactional_id=name, adds_partitions=adds)
-        return self.appends(RequestContext(listener="PLAINTEXT", client_address="test"), request)
+        return self.appends(context or RequestContext(listener="PLAINTEXT", client_address="test"), request)
 
     def abort(self, partition):
         ids = {"producer_id": 7, "producer_epoch": 4}
@@ -193,6 +193,15 @@ async def test_the_first_batch_decides_the_sequence_with_which_an_unknown_produc
     assert await codes(leader.send(row(leader.orders, 6))) == [E.OUT_OF_ORDER_SEQUENCE_NUMBER]
     assert await codes(leader.send(row(leader.orders, 5))) == [E.NONE]
     assert await codes(leader.send(row(leader.bills, 5), adds=True)) == [E.OUT_OF_ORDER_SEQUENCE_NUMBER]
+
+
+async def test_the_batch_behind_one_that_the_coordinator_could_not_confirm_gets_the_same_error(leader):
+    context = RequestContext(listener="PLAINTEXT", client_address="test")
+    verdicts = iter([E.NOT_COORDINATOR])
+    leader.verdict = lambda _: next(verdicts, E.NONE)
+    in_flight = [leader.send(row(leader.orders, sequence), context=context) for sequence in range(3)]
+    assert await asyncio.gather(*map(codes, in_flight)) == [[E.NOT_ENOUGH_REPLICAS]] * 3
+    assert [await codes(leader.send(row(leader.orders, each), context=context)) for each in range(3)] == [[E.NONE]] * 3
 
 
 async def test_no_request_overtakes_an_earlier_one_of_its_transactional_id(leader):
