@@ -84,7 +84,7 @@ class Source:
         return await self._retried(attempt)
 
     async def committed(self, group: str) -> list[GroupOffset] | None:
-        """All offsets that the group has committed; None for a share group, which commits none."""
+        """The group's offsets, except negative ones, which are no position. None for a share group, which commits none."""
 
         async def attempt() -> list[GroupOffset] | None:
             # In a cluster that never had a group, FindCoordinator would create the offsets topic.
@@ -97,6 +97,7 @@ class Source:
             return [
                 GroupOffset(group=group, topic=topic, partition=partition, offset=offset, metadata=metadata)
                 for (topic, partition), (offset, metadata) in sorted(_raised(found).items())
+                if offset >= 0
             ]
 
         return await self._retried(attempt)

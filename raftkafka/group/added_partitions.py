@@ -35,10 +35,11 @@ class Growth(NamedTuple):
         return most or self.partition_count
 
     def start(self, offsets: Sequence[CommittedOffset]) -> CommittedOffset:
-        """The start in each partition that these offsets do not know. It expires with the newest of them."""
+        """The start in each partition that these offsets do not know. It expires with the last of them."""
         return CommittedOffset(
             offset=Offset(0),
             commit_timestamp_ms=max([each.commit_timestamp_ms for each in offsets]),
+            expire_timestamp_ms=max([each.expire_timestamp_ms for each in offsets]),
             topic_id=self.topic_id,
             known_partitions=self.known(offsets),
             is_start=True,

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from raftkafka.group.records import CommittedOffset, OffsetRecord
+from raftkafka.group.records import CommittedOffset, OffsetRecord, expiry_of
 from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.encoding.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.errors import ErrorCode
@@ -65,6 +65,7 @@ def plan_commit(
     records: list[OffsetRecord] = []
     topics: list[api.OffsetCommitTopicResponse] = []
     reaches_group = not any(topic.partitions for topic in request.topics)
+    expiry_ms = expiry_of(request.retention_time_ms, now_ms=now_ms)
     for topic in sliced(request.topics):
         answers: list[api.OffsetCommitPartitionResponse] = []
         topic_id, known = topic_ids.get(topic.name, NO_TOPIC_ID), known_partitions(topic.name)
@@ -82,6 +83,7 @@ def plan_commit(
                     leader_epoch=each.committed_leader_epoch,
                     metadata=metadata,
                     commit_timestamp_ms=now_ms,
+                    expire_timestamp_ms=expiry_ms,
                     topic_id=topic_id,
                     known_partitions=known,
                 )

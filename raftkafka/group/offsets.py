@@ -16,7 +16,7 @@ from raftkafka.group.added_partitions import Growth
 from raftkafka.group.live_topics import DELETED_TOPIC_ID, WITHOUT_METADATA, LiveTopics
 from raftkafka.group.records import CommittedOffset, OffsetRecord
 from raftkafka.model.frozen import mutable
-from raftkafka.model.ids import NO_TIMESTAMP, NO_TOPIC_ID, PartitionIndex, TopicId
+from raftkafka.model.ids import NO_TIMESTAMP, NO_TOPIC_ID, PartitionIndex
 
 TopicPartitionTuple = tuple[str, PartitionIndex]
 """A topic's name and one of its partitions."""
@@ -94,7 +94,6 @@ class CommittedOffsets:
             for place in among
             if (value := self.get(*place)) is not None
             and growth.known_to(value) < growth.partition_count
-            and value.expire_timestamp_ms == NO_TIMESTAMP
             and not self.is_changing(*place)
         ]
 
@@ -224,7 +223,7 @@ class CommittedOffsets:
             if value is None or value.topic_id not in ids:
                 if not any(each is not None and each.topic_id in ids for each in _values(held or {})):
                     found.append(((topic, partition), None))
-            elif held is None and _can_take(value, ids[0]):
+            elif held is None and value.topic_id == NO_TOPIC_ID != ids[0]:
                 found.append(((topic, partition), replace(value, topic_id=ids[0])))
         return found
 
@@ -254,7 +253,7 @@ class CommittedOffsets:
         among: Iterable[TopicPartitionTuple] | None = None,
     ) -> list[TopicPartitionTuple]:
         """The offsets whose retention is over, counted from the commit, or from `since_ms` (when the group became
-        empty).
+        empty). A client's own retention can only lengthen that: kafka-go's admin client asks for one day in every commit.
 
         `spared` topics are subscribed to: their offsets stay (KIP-211). So do those with a commit in flight.
         """
@@ -262,17 +261,10 @@ class CommittedOffsets:
         for topic, partition in _places(self._offsets) if among is None else among:
             if topic in spared or (value := self._stored(topic, partition)) is None:
                 continue
-            ends_ms: int = value.expire_timestamp_ms
-            if ends_ms == NO_TIMESTAMP:
-                ends_ms = (value.commit_timestamp_ms if since_ms == NO_TIMESTAMP else since_ms) + retention_ms
-            if now_ms >= ends_ms and not self.is_changing(topic, partition):
+            ends_ms = (value.commit_timestamp_ms if since_ms == NO_TIMESTAMP else since_ms) + retention_ms
+            if now_ms >= max(ends_ms, value.expire_timestamp_ms) and not self.is_changing(topic, partition):
                 over.append((topic, partition))
         return over
-
-
-def _can_take(value: CommittedOffset, topic_id: TopicId) -> bool:
-    """The version with a topic id has no field for a time of expiry."""
-    return value.topic_id == NO_TOPIC_ID != topic_id and value.expire_timestamp_ms == NO_TIMESTAMP
 
 
 def _values(held: _Held) -> list[CommittedOffset | None]:

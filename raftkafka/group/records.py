@@ -8,6 +8,10 @@ values. A record without a value is a tombstone. `consumer.codec` has the record
 A log that was adopted from another cluster has that cluster's topic ids. So a second tagged field, which Kafka skips, has
 the *origin* of an id: the first bytes of the id of the `__consumer_offsets` to which the offset was written. The id counts
 only in that topic, and so does a third field with the partitions that the group knows (`added_partitions`).
+
+Two more tagged fields are rare. One has the time of expiry that a client has asked for: Kafka writes version 1 then, which
+has no topic id. The other has an offset below -1, and the offset's own field is then -1: earlier releases would pass such
+an offset to native clients, which take it for a malformed message.
 """
 
 from __future__ import annotations
@@ -20,6 +24,7 @@ from raftkafka.group.consumer import codec
 from raftkafka.group.consumer.values import ConsumerRecord
 from raftkafka.group.share import records as share_records
 from raftkafka.group.share.records import ShareRecord
+from raftkafka.model.encoding.fields import INT64_MAX
 from raftkafka.model.encoding.kafka_types import (
     STRING_MAX_BYTES,
     UUID_BYTES,
@@ -32,6 +37,7 @@ from raftkafka.model.errors import ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
     NO_EPOCH,
+    NO_OFFSET,
     NO_TIMESTAMP,
     NO_TOPIC_ID,
     GenerationId,
@@ -53,6 +59,8 @@ READ_VERSION_MAX: Final = 4
 """Applies to both offset and group values."""
 FLEXIBLE_VERSION: Final = 4
 TOPIC_ID_TAG: Final = 0
+LOW_OFFSET_TAG: Final = 124
+EXPIRY_TAG: Final = 125
 KNOWN_TAG: Final = 126
 ORIGIN_TAG: Final = 127
 """The last tag that takes one byte. Kafka counts its tags from 0."""
@@ -62,11 +70,9 @@ _MEMBER_MIN_BYTES: Final = 15  # in version 4; 18 in version 0
 _RECENT_CHARS_MAX: Final = 512
 _KEY_HEAD: Final = Struct(">hh")
 _VALUE_HEAD: Final = Struct(">hqi")
-_VALUE_TAIL: Final = Struct(f">q3s{UUID_BYTES}s2s{ORIGIN_BYTES}s")
-_BEFORE_TOPIC_ID: Final = bytes((2, TOPIC_ID_TAG, UUID_BYTES))  # the number of tagged fields, a tag and a size
 _KNOWN: Final = Struct(">i?")
-_LONG_TAIL: Final = Struct(f">q3s{UUID_BYTES}s2si?2s{ORIGIN_BYTES}s")
-_BEFORE_THREE_TAGS: Final = bytes((3, TOPIC_ID_TAG, UUID_BYTES))
+_USUAL_TAIL: Final = Struct(f">q3s{UUID_BYTES}s2si?2s{ORIGIN_BYTES}s")
+_BEFORE_THREE_TAGS: Final = bytes((3, TOPIC_ID_TAG, UUID_BYTES))  # the number of tagged fields, a tag and a size
 _BEFORE_KNOWN: Final = bytes((KNOWN_TAG, _KNOWN.size))
 _BEFORE_ORIGIN: Final = bytes((ORIGIN_TAG, ORIGIN_BYTES))
 _INT16: Final = Struct(">h")
@@ -80,8 +86,10 @@ COPIED_EPOCH: Final = LeaderEpoch(-2)
 
 @frozen
 class CommittedOffset:
-    """A group's position in one partition. `commit_timestamp_ms` uses the coordinator's clock. `expire_timestamp_ms`
-    appears only in records from Kafka before 2.1. `topic_id` is missing in those of other clusters and before release 0.6.0.
+    """A group's position in one partition. A negative `offset` leaves the position to the consumer's reset policy.
+
+    The times use the coordinator's clock. The offset does not expire before `expire_timestamp_ms`. `topic_id` is missing in
+    the records of other clusters and before release 0.6.0.
     """
 
     offset: Offset
@@ -94,6 +102,11 @@ class CommittedOffset:
     """The topic's partitions from this number on were added later. 0 if the writer has not stored it."""
     is_start: bool = False
     """The offset was not committed: it stands for the earliest offset of an added partition."""
+
+
+def expiry_of(retention_ms: int, *, now_ms: int) -> TimestampMs:
+    """The `expire_timestamp_ms` of a commit that asks for this retention. Clients send -1 or 0 for the broker's."""
+    return TimestampMs(min(now_ms + retention_ms, INT64_MAX)) if retention_ms > 0 else NO_TIMESTAMP
 
 
 @frozen
@@ -215,17 +228,31 @@ def _encode_offset(record: OffsetRecord, offsets_topic_id: TopicId) -> tuple[byt
     if value is None:
         return key, None
     metadata = _fitting(value.metadata) if value.metadata else b""
-    if value.topic_id == NO_TOPIC_ID:
+    is_usual = value.offset >= NO_OFFSET and value.expire_timestamp_ms == NO_TIMESTAMP
+    if is_usual and value.topic_id == NO_TOPIC_ID:
         head = _VALUE_HEAD.pack(VERSION_WITHOUT_ID, value.offset, value.leader_epoch) + _INT16.pack(len(metadata))
         return key, head + metadata + _INT64.pack(value.commit_timestamp_ms)
-    head = _VALUE_HEAD.pack(OFFSET_VALUE_VERSION, value.offset, value.leader_epoch)
+    head = _VALUE_HEAD.pack(OFFSET_VALUE_VERSION, max(value.offset, NO_OFFSET), value.leader_epoch)
     head += unsigned_varint(len(metadata) + 1) + metadata if metadata else b"\1"
-    # The format cuts the last id to ORIGIN_BYTES.
     time_ms, topic_id = value.commit_timestamp_ms, value.topic_id
-    if not value.known_partitions:
-        return key, head + _VALUE_TAIL.pack(time_ms, _BEFORE_TOPIC_ID, topic_id, _BEFORE_ORIGIN, offsets_topic_id)
+    if not (is_usual and value.known_partitions):
+        return key, head + _INT64.pack(time_ms) + _tagged_fields(value, offsets_topic_id)
+    # The format cuts the last id to ORIGIN_BYTES.
     known = _BEFORE_KNOWN, value.known_partitions, value.is_start
-    return key, head + _LONG_TAIL.pack(time_ms, _BEFORE_THREE_TAGS, topic_id, *known, _BEFORE_ORIGIN, offsets_topic_id)
+    return key, head + _USUAL_TAIL.pack(time_ms, _BEFORE_THREE_TAGS, topic_id, *known, _BEFORE_ORIGIN, offsets_topic_id)
+
+
+def _tagged_fields(value: CommittedOffset, offsets_topic_id: TopicId) -> bytes:
+    """Kafka requires rising tags."""
+    fields: dict[int, bytes] = {TOPIC_ID_TAG: value.topic_id}
+    if value.offset < NO_OFFSET:
+        fields[LOW_OFFSET_TAG] = _INT64.pack(value.offset)
+    if value.expire_timestamp_ms != NO_TIMESTAMP:
+        fields[EXPIRY_TAG] = _INT64.pack(value.expire_timestamp_ms)
+    if value.known_partitions:
+        fields[KNOWN_TAG] = _KNOWN.pack(value.known_partitions, value.is_start)
+    fields[ORIGIN_TAG] = offsets_topic_id[:ORIGIN_BYTES]
+    return bytes((len(fields),)) + b"".join([bytes((tag, len(field))) + field for tag, field in fields.items()])
 
 
 def _key_start(group_id: str, topic: str) -> bytes:
@@ -250,6 +277,10 @@ def _decode_offset(reader: Reader, offsets_topic_id: TopicId) -> CommittedOffset
     metadata, commit_timestamp_ms = reader.string(), TimestampMs(reader.int64())
     expire_timestamp_ms = TimestampMs(reader.int64()) if reader.version == 1 else NO_TIMESTAMP
     tagged = reader.end_of_structure()
+    if len(field := tagged.get(LOW_OFFSET_TAG, b"")) == _INT64.size:
+        [offset] = _INT64.unpack(field)
+    if len(field := tagged.get(EXPIRY_TAG, b"")) == _INT64.size:
+        [expire_timestamp_ms] = _INT64.unpack(field)
     if tagged.get(ORIGIN_TAG) != offsets_topic_id[:ORIGIN_BYTES]:
         tagged = {}
     known = tagged.get(KNOWN_TAG, b"")

@@ -68,7 +68,7 @@ class SourceGroup(NamedTuple):
 
 
 GroupOffsets = dict[TopicPartitionTuple, tuple[int, str]]
-"""Offsets with their metadata."""
+"""Offsets with their metadata. Those of a consumer group may be negative."""
 
 AT_THE_END: Final = (1 << 63) - 1
 

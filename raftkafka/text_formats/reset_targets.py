@@ -54,7 +54,7 @@ async def partitions_of(
     from raftkafka.model.errors import ApiError, ErrorCode
 
     if all_topics:
-        committed = await admin.list_consumer_group_offsets(group_id)
+        committed = await admin.list_consumer_group_offsets(group_id, include_negative=True)
         known = {topic.name for topic in await admin.known_topics({each.topic for each in committed})}
         return [each for each in sorted(committed) if each.topic in known]
     if not scope and isinstance(reset, ToOffsets):

@@ -1,4 +1,4 @@
-"""The previous release reads offsets that have a topic id, so they need no feature level."""
+"""Earlier releases read offsets that have tagged fields, so they need no feature level."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from raftkafka.group.records import CommittedOffset, OffsetRecord, encode
-from tests.support.release import RELEASE_0_5_0, release
+from tests.support.release import RELEASE_0_5_0, RELEASE_0_6_0, release
 
 pytestmark = pytest.mark.timeout(900)
 
@@ -26,6 +26,15 @@ json.dump([loaded.unreadable, hasattr(group.offsets.get("t", 0), "topic_id"), ro
 """
 
 
+def loaded_by(commit, records):
+    old = release(commit)
+    written = json.dumps([[each.hex() for each in encode(record, b"o" * 16)] for record in records])
+    ended = subprocess.run(
+        [old.python, "-c", LOAD], cwd=old.directory, input=written, capture_output=True, text=True, check=True
+    )
+    return json.loads(ended.stdout)
+
+
 def test_a_coordinator_of_the_previous_release_loads_everything_but_the_id():
     rows = [["t", at, 40 + at, 3, metadata, 9] for at, metadata in enumerate(["", "note", "ü" * 4_000])]
     written = []
@@ -33,15 +42,14 @@ def test_a_coordinator_of_the_previous_release_loads_everything_but_the_id():
         value = CommittedOffset(
             offset=offset, leader_epoch=epoch, metadata=metadata, commit_timestamp_ms=time_ms, topic_id=b"t" * 16
         )
-        record = OffsetRecord(group_id="g", topic=topic, partition=partition, value=value)
-        written.append([each.hex() for each in encode(record, b"o" * 16)])
-    old = release(RELEASE_0_5_0)
-    ended = subprocess.run(
-        [old.python, "-c", LOAD],
-        cwd=old.directory,
-        input=json.dumps(written),
-        capture_output=True,
-        text=True,
-        check=True,
-    )
-    assert json.loads(ended.stdout) == [0, False, rows]
+        written.append(OffsetRecord(group_id="g", topic=topic, partition=partition, value=value))
+    assert loaded_by(RELEASE_0_5_0, written) == [0, False, rows]
+
+
+def test_a_coordinator_of_release_0_6_0_takes_a_negative_offset_for_none_and_skips_the_time_of_expiry():
+    written = []
+    for partition, offset in enumerate((-2, -1, 4)):
+        value = CommittedOffset(offset=offset, commit_timestamp_ms=9, expire_timestamp_ms=99, topic_id=b"t" * 16)
+        written.append(OffsetRecord(group_id="g", topic="t", partition=partition, value=value))
+    rows = [["t", partition, offset, -1, "", 9] for partition, offset in enumerate((-1, -1, 4))]
+    assert loaded_by(RELEASE_0_6_0, written) == [0, True, rows]

@@ -186,7 +186,8 @@ def _groups(groups: GroupStatistics) -> Iterator[str]:
     yield value(table.GROUP_REBALANCES, groups.rebalances)
     yield value(table.OFFSET_COMMITS, groups.commits)
     yield value(table.GROUP_OFFSETS_UNEXPORTED, groups.committed_offsets - len(groups.offsets))
-    labelled = [(_of_group(each), each) for each in groups.offsets]
+    # A negative offset is no position, and a query would compute a lag from it.
+    labelled = [(_of_group(each), each) for each in groups.offsets if each.committed_offset >= 0]
     name = table.COMMITTED_OFFSET.name
     yield _head(table.COMMITTED_OFFSET) + "".join(
         [f"{name}{labels} {each.committed_offset}\n" for labels, each in labelled]

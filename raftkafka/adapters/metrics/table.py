@@ -292,7 +292,7 @@ GROUP_OFFSETS_UNEXPORTED: Final = _row(
 COMMITTED_OFFSET: Final = _row(
     "group_committed_offset",
     "gauge",
-    "the group's committed offset; on its coordinator only",
+    "the group's committed offset, unless it is negative; on its coordinator only",
     *("group", "topic", "partition"),
 )
 GROUP_LAG: Final = _row(

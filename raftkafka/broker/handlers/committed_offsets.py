@@ -44,7 +44,7 @@ from raftkafka.model.api.transactions import TxnOffsetCommit, TxnOffsetCommitRes
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
-from raftkafka.model.ids import NO_OFFSET, NO_TOPIC_ID, Offset, PartitionIndex, TopicId, TopicIdPartition
+from raftkafka.model.ids import NO_TOPIC_ID, Offset, PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 
 ANSWER_MAX_CHARS: Final = 8 << 20
@@ -299,11 +299,11 @@ def _why_not(
     image: Image, is_outdated: IsOutdated | None, topic: OffsetCommitTopic, each: OffsetCommitPartition
 ) -> ErrorCode:
     known = image.topic_by_name(topic.name)
-    return why_not_offset(known, topic.topic_id, is_outdated, each.partition, each.committed_offset)
+    return why_not_offset(known, topic.topic_id, is_outdated, each.partition)
 
 
 def why_not_offset(
-    known: Topic | None, asked_id: TopicId, is_outdated: IsOutdated | None, partition: PartitionIndex, offset: int
+    known: Topic | None, asked_id: TopicId, is_outdated: IsOutdated | None, partition: PartitionIndex
 ) -> ErrorCode:
     """Whether an offset may be committed in the `known` topic. `asked_id` is the topic's id in the request, if any."""
     if asked_id != NO_TOPIC_ID and (known is None or known.topic_id != asked_id):
@@ -313,7 +313,7 @@ def why_not_offset(
         return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if is_outdated is not None and asked_id == NO_TOPIC_ID and is_outdated(known.topic_id, partition):
         return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    return _NONE if offset > NO_OFFSET else ErrorCode.INVALID_REQUEST
+    return _NONE
 
 
 def routes(services: Services) -> Routes:

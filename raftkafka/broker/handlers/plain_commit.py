@@ -14,7 +14,7 @@ from raftkafka.broker.handlers.committed_offsets import why_not_offset
 from raftkafka.broker.requests.plain_requests import PlainRequests
 from raftkafka.group.commits import is_too_long
 from raftkafka.group.group import Group
-from raftkafka.group.records import CommittedOffset, OffsetRecord
+from raftkafka.group.records import CommittedOffset, OffsetRecord, expiry_of
 from raftkafka.model.api.committed_offsets import OffsetCommit, PlainTopic
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
@@ -51,6 +51,7 @@ def admit(
         return None
     image, is_outdated = broker.store.image, shard.outdated_commits(request)
     records: list[OffsetRecord] = []
+    expiry_ms = expiry_of(request.retention_time_ms, now_ms=now_ms)
     key: Any
     for key, offsets in topics:
         asked_id, topic_id = (NO_TOPIC_ID, image.topic_ids.get(key)) if type(key) is str else (key, key)
@@ -61,7 +62,7 @@ def admit(
             return None
         known = shard.known_partitions(group_id, topic)
         for partition, offset, epoch, metadata in offsets:
-            if why_not_offset(topic, asked_id, is_outdated, partition, offset) is not _NONE:
+            if why_not_offset(topic, asked_id, is_outdated, partition) is not _NONE:
                 return None
             if metadata and is_too_long(metadata, shard.parts.node.settings.offset_metadata_max_bytes):
                 return None
@@ -70,6 +71,7 @@ def admit(
                 leader_epoch=epoch,
                 metadata=metadata,
                 commit_timestamp_ms=TimestampMs(now_ms),
+                expire_timestamp_ms=expiry_ms,
                 topic_id=topic.topic_id,
                 known_partitions=known,
             )

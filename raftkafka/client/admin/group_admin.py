@@ -105,15 +105,20 @@ class GroupAdministration:
         return await self._groups.remove_members_from_consumer_group(group_id, members)
 
     async def list_consumer_group_offsets(
-        self, group_id: str, partitions: Iterable[TopicPartition] | None = None
+        self, group_id: str, partitions: Iterable[TopicPartition] | None = None, *, include_negative: bool = False
     ) -> dict[TopicPartition, OffsetAndMetadata]:
-        """Return the committed offsets of these partitions, or of all. Partitions without a commit are omitted."""
-        return await self._groups.list_consumer_group_offsets(group_id, partitions)
+        """Return the committed offsets of these partitions, or of all.
+
+        Partitions without a commit are omitted, and so are those with a negative one. With `include_negative`, they have -1.
+        """
+        return await self._groups.list_consumer_group_offsets(group_id, partitions, include_negative=include_negative)
 
     async def alter_consumer_group_offsets(
         self, group_id: str, offsets: Mapping[TopicPartition, int | OffsetAndMetadata]
     ) -> None:
         """Commit offsets for a group that has no members. An unknown group is created.
+
+        A negative offset leaves the position to the consumers' `auto.offset.reset`.
 
         Raises:
             ApiError: NON_EMPTY_GROUP, UNKNOWN_TOPIC_OR_PARTITION, ...

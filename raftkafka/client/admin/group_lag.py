@@ -21,7 +21,9 @@ _ROWS_PER_TURN: Final = 1_000
 
 @frozen
 class PartitionReport:
-    """`current_offset` is None without a commit; `log_end_offset` is None without a leader or if the topic is deleted."""
+    """`current_offset` is None without a commit, or after a negative one. `log_end_offset` is None without a leader or if
+    the topic is deleted.
+    """
 
     partition: TopicPartition
     current_offset: int | None
@@ -77,7 +79,9 @@ async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[Group
     wanted: dict[TopicPartition, None] = {}
     for group in groups:
         shared = await admin.list_share_group_offsets(group.group_id) if group.group_type == SHARE else {}
-        committed = {} if group.group_type == SHARE else await admin.list_consumer_group_offsets(group.group_id)
+        committed = {}
+        if group.group_type != SHARE:
+            committed = await admin.list_consumer_group_offsets(group.group_id, include_negative=True)
         await sleep(0)  # with thousands of partitions, each step here takes milliseconds
         owners = {partition: member for member in group.members for partition in member.partitions}
         partitions = sorted(shared) or sorted({**committed, **owners})  # these runs are mostly in order already
@@ -95,7 +99,7 @@ async def report(admin: Admin, groups: Iterable[GroupDescription]) -> list[Group
                 if shared
                 else PartitionReport(
                     partition=each,
-                    current_offset=place.offset if (place := committed.get(each)) else None,
+                    current_offset=place.offset if (place := committed.get(each)) and place.offset >= 0 else None,
                     log_end_offset=ends.get(each),
                     member=owners.get(each),
                     leader_epoch=place.leader_epoch if place and place.leader_epoch >= 0 else None,

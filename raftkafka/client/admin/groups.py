@@ -140,10 +140,16 @@ class Groups(CoordinatorCalls):
     # Offsets
 
     async def list_consumer_group_offsets(
-        self, group_id: str, partitions: Iterable[TopicPartition] | None = None
+        self, group_id: str, partitions: Iterable[TopicPartition] | None = None, *, include_negative: bool = False
     ) -> dict[TopicPartition, OffsetAndMetadata]:
         topics = None if partitions is None else fetched_topics(partitions)
-        return await fetch_committed(self._coordinator(group_id), GroupId(group_id), topics, timeout_s=self._timeout_s)
+        return await fetch_committed(
+            self._coordinator(group_id),
+            GroupId(group_id),
+            topics,
+            timeout_s=self._timeout_s,
+            include_negative=include_negative,
+        )
 
     async def alter_consumer_group_offsets(
         self, group_id: str, offsets: Mapping[TopicPartition, int | OffsetAndMetadata]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -10,6 +10,7 @@ from typing import Any
 from raftkafka.client.source.brokers import checked
 from raftkafka.client.source.connection import BrokerConnection, HungUpError, Runs
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NO_OFFSET
 from raftkafka.model.slices import sliced
 from raftkafka.ports.source import AT_THE_END, GroupOffsets, TopicPartitionTuple
 from raftkafka.wire.kafka import client as wire
@@ -41,7 +42,9 @@ async def fetch_offsets(
         if not is_too_large(error):
             raise
         return dict.fromkeys(names, error)
-    return await run(partial(_committed, groups, "name", "committed_offset", stable_in))
+    # A response about named partitions also has -1 where nothing is committed.
+    is_stored = (lambda offset: offset != NO_OFFSET) if only else (lambda _: True)
+    return await run(partial(_committed, groups, "name", "committed_offset", stable_in, is_stored))
 
 
 async def fetch_start_offsets(
@@ -71,7 +74,13 @@ def offsets_problem(group: str) -> str:
     return f"cannot read the offsets of group {group!r}"
 
 
-def _committed(groups: list[wire.Message], topic_key: str, offset_key: str, stable_in: Collection[str]) -> Committed:
+def _committed(
+    groups: list[wire.Message],
+    topic_key: str,
+    offset_key: str,
+    stable_in: Collection[str],
+    is_stored: Callable[[int], bool],
+) -> Committed:
     found: Committed = {}
     for group in sliced(groups):
         problem = offsets_problem(group["group_id"])
@@ -81,7 +90,7 @@ def _committed(groups: list[wire.Message], topic_key: str, offset_key: str, stab
                 for topic in checked(group, problem)["topics"]
                 for each in sliced(topic["partitions"])
                 if each["error_code"] is not ErrorCode.UNSTABLE_OFFSET_COMMIT or topic[topic_key] in stable_in
-                if checked(each, problem)[offset_key] >= 0
+                if is_stored(checked(each, problem)[offset_key])
             }
         except ApiError as error:
             found[group["group_id"]] = error
@@ -94,4 +103,4 @@ def _start_offsets(groups: list[wire.Message], stable_in: Collection[str]) -> Co
         for each in topic["partitions"]:
             if each["lag"] == 0 and each["start_offset"] >= 0:
                 each["start_offset"] = AT_THE_END
-    return _committed(groups, "topic_name", "start_offset", ())
+    return _committed(groups, "topic_name", "start_offset", (), lambda offset: offset >= 0)

@@ -7,11 +7,11 @@ to these ends uploaded (`SaveLogs`). A restore sends the groups' offsets (`Resto
 from __future__ import annotations
 
 from enum import IntEnum
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.facts import Effect, Facts, SentBy, ServedBy
-from raftkafka.model.encoding.fields import BrokerId, Int64, Size
+from raftkafka.model.encoding.fields import LAST_UNLESS_DEFAULT, AnyOffset, BrokerId, Int64, Size
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import GroupId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId
@@ -192,9 +192,11 @@ class Position:
 
     topic_id: TopicId
     partition: PartitionIndex
-    offset: Offset = Offset(-1)
+    offset: AnyOffset = Offset(-1)
     metadata: str = ""
     snapshot: bytes = b""
+    retention_ms: Annotated[Size, LAST_UNLESS_DEFAULT] = 0
+    """The retention that the offset's commit has asked for, if any."""
 
 
 @frozen

@@ -9,7 +9,7 @@ from typing import Annotated, ClassVar
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.facts import BY_GROUP, BY_TOPIC, Effect, Facts, SentBy, ServedBy
-from raftkafka.model.encoding.fields import KAFKA_ONLY, Int32
+from raftkafka.model.encoding.fields import KAFKA_ONLY, RAISED_TO_NONE, AnyOffset, Int32, Int64
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
@@ -30,14 +30,14 @@ from raftkafka.model.ids import (
 
 @frozen
 class OffsetCommitPartition:
-    """The offset to commit for one partition. `committed_offset` is the offset of the next record to read.
-    `committed_leader_epoch` is the leader epoch of the last record read (KIP-320).
+    """The offset to commit for one partition. `committed_offset` is the offset of the next record to read. A negative
+    one leaves the position to the consumer's reset policy. `committed_leader_epoch` is the leader epoch of the last record read (KIP-320).
 
     OFFSET_METADATA_TOO_LARGE: `committed_metadata` exceeds `offset.metadata.max.bytes`.
     """
 
     partition: PartitionIndex
-    committed_offset: Offset
+    committed_offset: AnyOffset
     committed_leader_epoch: LeaderEpoch = NO_EPOCH
     committed_metadata: str | None = None
 
@@ -72,6 +72,8 @@ class OffsetCommit(Request["OffsetCommitResponse"]):
     member_id: MemberId = NO_MEMBER
     group_instance_id: str | None = None
     topics: tuple[OffsetCommitTopic, ...]
+    retention_time_ms: Annotated[Int64, KAFKA_ONLY] = -1
+    """Keeps the offsets for this long, if the broker's retention would end sooner."""
 
 
 @frozen
@@ -128,8 +130,8 @@ class OffsetFetchPartitionResponse:
     """If the group has committed no offset, the offset is -1 and `metadata` is empty."""
 
     partition: PartitionIndex
-    committed_offset: Offset = NO_OFFSET
-    committed_leader_epoch: LeaderEpoch = NO_EPOCH
+    committed_offset: Annotated[Offset, RAISED_TO_NONE] = NO_OFFSET
+    committed_leader_epoch: Annotated[LeaderEpoch, RAISED_TO_NONE] = NO_EPOCH
     metadata: str | None = ""
     error_code: ErrorCode = ErrorCode.NONE
 

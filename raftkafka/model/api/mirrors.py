@@ -6,7 +6,7 @@ from typing import Annotated, ClassVar
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.facts import Effect, Facts, SentBy, ServedBy
-from raftkafka.model.encoding.fields import LAST_UNLESS_DEFAULT, BrokerId, OrNone, Size
+from raftkafka.model.encoding.fields import LAST_UNLESS_DEFAULT, AnyOffset, BrokerId, OrNone, Size
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_OFFSET, GroupId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId
@@ -72,7 +72,7 @@ class DescribeMirrorsResponse(Response):
 @frozen
 class CopiedOffset:
     partition: PartitionIndex
-    offset: Offset
+    offset: AnyOffset
     metadata: str = ""
 
 

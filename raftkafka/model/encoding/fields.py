@@ -47,6 +47,9 @@ LAST_IF_ANY: Final = "the native protocol has this field behind the others, unle
 LAST_UNLESS_DEFAULT: Final = "the native protocol omits this field at the end of the array while it has its default"
 """Marks a field that was added to a released message. Older peers refuse it, so only a newer one may be sent a value."""
 
+RAISED_TO_NONE: Final = "the native protocol sends -1 for every negative value"
+"""Marks an offset or epoch in a response that a Kafka client may have set to any number."""
+
 Int8 = Annotated[int, Range("int8", -128, 127)]
 Int16 = Annotated[int, Range("int16", -(1 << 15), (1 << 15) - 1)]
 Int32 = Annotated[int, INT32]
@@ -63,6 +66,8 @@ BrokerId = Annotated[ids.NodeId, COUNT]
 """A node that exists: never "none"."""
 AnyTime = Annotated[ids.TimestampMs, INT64]
 """A timestamp, or one of the negative values that ListOffsets defines."""
+AnyOffset = Annotated[ids.Offset, INT64]
+"""A committed offset, which may have any negative value."""
 AnyNode = Annotated[ids.NodeId, INT32]
 AnyPartition = Annotated[ids.PartitionIndex, INT32]
 """A partition number typed by a user. The range is wide so that a wrong number gets an error code instead of closing

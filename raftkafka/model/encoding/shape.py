@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from dataclasses import fields as dataclass_fields
 from enum import IntEnum
 from types import NoneType, UnionType
@@ -224,6 +224,8 @@ def field_of(hint: Any, *, any_number: bool = False) -> Field:
 
     if get_origin(hint) is Annotated:
         hint, *notes = get_args(hint)
+        if fields.RAISED_TO_NONE in notes:
+            return replace(inner(hint), encode=lambda value: max(value, -1))
         for note in notes:
             if isinstance(note, Range | Length):
                 return _of(note, any_number=any_number)

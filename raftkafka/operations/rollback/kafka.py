@@ -164,11 +164,11 @@ class Kafka(OtherCluster):
         return await self._retried(attempt) if places else {}
 
     async def places_of(self, group: str) -> set[TopicPartitionTuple]:
-        """The partitions in which this group has an offset."""
+        """The partitions in which this group has an offset that is not negative."""
 
         async def attempt() -> set[TopicPartitionTuple]:
             found = await self.committed({group: SourceGroup(await self.coordinator(group), "classic", False)})
-            return set(_raised(found[group]))
+            return {place for place, (offset, _) in _raised(found[group]).items() if offset >= 0}
 
         return await self._retried(attempt)
 

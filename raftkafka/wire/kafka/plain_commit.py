@@ -27,6 +27,7 @@ _INSTANCE_FROM: Final = 7
 _START: Final = Struct(">ihhi")  # size, API key, version, correlation id
 _INT16: Final = Struct(">h")
 _INT32: Final = Struct(">i")
+_INT64: Final = Struct(">q")
 _RESPONSE: Final = Struct(">ii").pack
 _KEY: Final = OffsetCommit.api_key
 _NONE: Final = ErrorCode.NONE
@@ -77,7 +78,10 @@ class CommitReader:
         [generation_id] = _INT32.unpack_from(frame, at)
         member_id, at = _string(frame, at + _INT32.size, is_flexible)
         instance_id, at = _string(frame, at, is_flexible) if version >= _INSTANCE_FROM else (None, at)
-        at += 8 * (version in _RETENTION)
+        retention_ms = -1
+        if version in _RETENTION:
+            [retention_ms] = _INT64.unpack_from(frame, at)
+            at += _INT64.size
         count, end = _count(frame, at, is_flexible)
         if group_id is None or member_id is None:
             raise _UnusualError
@@ -95,6 +99,7 @@ class CommitReader:
             member_id=MemberId(member_id),
             group_instance_id=instance_id,
             topics=(),
+            retention_time_ms=retention_ms,
         )
 
     def _read_topics(self, frame: bytes) -> tuple[list[PlainTopic], list[bytes]]:

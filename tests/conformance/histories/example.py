@@ -1,6 +1,6 @@
 """The examples of known differences: short histories with both brokers' answers, and wrong answers to the last step.
 
-A file in `examples/` is named after a matcher, and may have a second part: `negative_offset.in_transaction.jsonl`. It is
+A file in `examples/` is named after a matcher, and may have a second part: `added_partition_has_a_start.after_a_transaction.jsonl`. It is
 a stored history whose lines also have `ours`, the fields in which raftkafka differs. The last line has `wrong`, a list
 of changes to our answer. In both, null removes a field. `python -m tests.conformance.histories.example FILE...` records the answers.
 If the second part is `idle`, the recording lets the node's housekeeping run before the last step.

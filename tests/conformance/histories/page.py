@@ -27,7 +27,6 @@ _FIRST: Final = (
     "SASL PLAIN",
     "ACLs that cannot match",
     "consumer protocol: timing",
-    "negative offsets",
     "very large compressed batches",
     "request size",
 )

@@ -6,9 +6,12 @@ import asyncio
 import json
 from collections import Counter
 
-from tests.conformance.histories import page
+import pytest
+
+from tests.conformance.histories import comparing, page
 from tests.conformance.histories.comparing import first_difference
 from tests.conformance.histories.generator import STEPS_MAX, STEPS_MIN, history_of
+from tests.conformance.histories.known import Known
 from tests.conformance.histories.shrinking import shrunk
 from tests.conformance.histories.step import KINDS, RightsStep, from_json
 from tests.conformance.histories.steps.acls import CreateAcls
@@ -19,6 +22,15 @@ from tests.conformance.histories.turns import Turns
 
 VERSIONS = dict.fromkeys(KINDS, range(3, 6))
 BEAT = Heartbeat(version=3)
+COMMIT = OffsetCommit(version=9, places=["t/0"])
+
+
+@pytest.fixture
+def listed(monkeypatch):
+    """Two known differences, which match by our answer."""
+    harmless = Known("harmless", "", "", lambda found: found.ours == "HARMLESS")
+    lasting = Known("lasting", "", "", lambda found: found.ours == "LASTING", diverges=True)
+    monkeypatch.setattr(comparing, "KNOWN", (harmless, lasting))
 
 
 def test_a_seed_determines_a_history_that_survives_json():
@@ -41,10 +53,9 @@ def test_the_user_sends_every_api_and_only_few_histories_need_the_brokers_for_th
     assert [from_json(json.loads(json.dumps(step.to_json()))) for step in steps] == steps
 
 
-def test_a_known_difference_does_not_excuse_another_verdict():
+def test_a_known_difference_does_not_excuse_another_verdict(listed):
     def compared(kafkas):
-        commit = OffsetCommit(version=9, places=["t/0"], offset=-1)
-        return first_difference([commit], [{"t/0 error": "INVALID_REQUEST"}], [{"t/0 error": kafkas}])
+        return first_difference([COMMIT], [{"t/0 error": "HARMLESS"}], [{"t/0 error": kafkas}])
 
     assert compared("NONE") is None
     assert compared("TOPIC_AUTHORIZATION_FAILED").key == "t/0 error"
@@ -72,15 +83,15 @@ def test_the_first_difference_names_the_error_before_its_consequences():
     assert (len(found.history), found.kind) == (2, "Heartbeat error: CORRUPT_MESSAGE, Kafka NONE")
 
 
-def test_a_known_difference_hides_later_ones_only_if_the_states_diverge():
-    def compared(offset, ours, kafkas):
-        history, tally = [OffsetCommit(version=9, places=["t/0"], offset=offset), BEAT], Counter()
-        found = first_difference(history, [{"t/0 error": ours}, {"error": "A"}], [{"t/0 error": kafkas}, {}], tally)
+def test_a_known_difference_hides_later_ones_only_if_the_states_diverge(listed):
+    def compared(ours):
+        history, tally = [COMMIT, BEAT], Counter()
+        found = first_difference(history, [{"t/0 error": ours}, {"error": "A"}], [{"t/0 error": "NONE"}, {}], tally)
         return found and found.step.api, tally.total()
 
-    assert compared(1, "ILLEGAL_GENERATION", "GROUP_ID_NOT_FOUND") == ("Heartbeat", 1)
-    assert compared(-1, "INVALID_REQUEST", "NONE") == (None, 1)
-    assert compared(1, "INVALID_REQUEST", "NONE") == ("OffsetCommit", 0)
+    assert compared("HARMLESS") == ("Heartbeat", 1)
+    assert compared("LASTING") == (None, 1)
+    assert compared("UNLISTED") == ("OffsetCommit", 0)
 
 
 async def test_shrinking_keeps_only_what_the_difference_needs():

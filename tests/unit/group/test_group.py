@@ -219,12 +219,15 @@ def test_a_commit_during_the_search_for_expired_offsets_keeps_the_group(group):
     assert found == ([("t", 0)], False)
 
 
-def test_offsets_of_old_kafkas_expire_when_they_say():
+def test_the_retention_of_a_client_counts_only_if_it_is_longer():
     offsets = CommittedOffsets()
     value = CommittedOffset(offset=1, commit_timestamp_ms=0, expire_timestamp_ms=100)
     offsets.apply(OffsetRecord(group_id="g", topic="t", partition=0, value=value))
     assert offsets.expired(now_ms=99, retention_ms=1) == []
-    assert offsets.expired(now_ms=100, retention_ms=1000) == [("t", 0)]
+    assert offsets.expired(now_ms=100, retention_ms=1) == [("t", 0)]
+    assert offsets.expired(now_ms=999, retention_ms=1000) == []
+    assert offsets.expired(now_ms=1000, retention_ms=1000) == [("t", 0)]
+    assert offsets.expired(now_ms=100, retention_ms=1, since_ms=100) == []
 
 
 def test_a_group_tells_metadata_only_while_it_is_stable(group):

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from raftkafka.broker.groups.offset_writer import VALUE_MAX_BYTES
 from raftkafka.group.records import (
     CommittedOffset,
     GroupRecord,
@@ -16,6 +17,7 @@ from raftkafka.group.records import (
     StoredMember,
     decode,
     encode,
+    expiry_of,
 )
 from raftkafka.model.errors import ProtocolError
 
@@ -112,6 +114,22 @@ def test_records_are_kafkas_bytes(record, key, value):
 )
 def test_offsets_of_older_kafkas_are_read(value, expected):
     assert decode(bytes.fromhex("0000" + OFFSET_KEY[4:]), bytes.fromhex(value)).value == expected
+
+
+@pytest.mark.parametrize("fields", [{}, {"topic_id": b"t" * 16}, {"topic_id": b"t" * 16, "known_partitions": 3}])
+@pytest.mark.parametrize(("offset", "expiry_ms"), [(-1, -1), (-2, -1), (4, 10), (-(1 << 63), (1 << 63) - 1)])
+def test_a_negative_offset_and_a_time_of_expiry_are_stored_and_survive_an_adoption(fields, offset, expiry_ms):
+    adopted = CommittedOffset(offset=offset, commit_timestamp_ms=9, expire_timestamp_ms=expiry_ms)
+    value = replace(adopted, **fields)
+    raw = encode(OffsetRecord(group_id="g", topic="t", partition=0, value=value), b"o" * 16)
+    assert decode(*raw, b"o" * 16).value == value
+    assert decode(*raw, b"x" * 16).value == adopted
+    assert len(raw[1]) <= VALUE_MAX_BYTES
+
+
+@pytest.mark.parametrize(("retention_ms", "expiry_ms"), [(-5, -1), (-1, -1), (0, -1), (1, 8), ((1 << 63) - 1,) * 2])
+def test_only_a_positive_retention_gives_a_time_of_expiry_and_none_overflows(retention_ms, expiry_ms):
+    assert expiry_of(retention_ms, now_ms=7) == expiry_ms
 
 
 def test_groups_of_older_kafkas_are_read():

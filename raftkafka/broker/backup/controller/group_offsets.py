@@ -155,7 +155,14 @@ def _committed_offsets(
         offset = trail.start if committed.is_start else committed.offset
         if offset >= trail.saved_end:  # The group may even have read records that the backup lacks.
             offset = ends[new_ids[saved_id]][index]
-        yield Position(topic_id=new_ids[saved_id], partition=index, offset=offset, metadata=committed.metadata)
+        retention_ms = max(0, committed.expire_timestamp_ms - max(0, committed.commit_timestamp_ms))
+        yield Position(
+            topic_id=new_ids[saved_id],
+            partition=index,
+            offset=offset,
+            metadata=committed.metadata,
+            retention_ms=retention_ms,
+        )
 
 
 def _share_states(

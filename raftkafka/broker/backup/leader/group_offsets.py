@@ -15,7 +15,7 @@ from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.consumer.values import FIRST_EPOCH
-from raftkafka.group.records import COPIED_EPOCH, CommittedOffset, OffsetRecord
+from raftkafka.group.records import COPIED_EPOCH, CommittedOffset, OffsetRecord, expiry_of
 from raftkafka.group.share.membership import ShareMembership
 from raftkafka.metadata.decide.restoring_topics import is_restoring
 from raftkafka.metadata.image import Topic
@@ -73,6 +73,7 @@ def _commit_offsets(services: Services, shard: GroupShard, restored: GroupPositi
             leader_epoch=COPIED_EPOCH,
             metadata=position.metadata,
             commit_timestamp_ms=now_ms,
+            expire_timestamp_ms=expiry_of(position.retention_ms, now_ms=now_ms),
             topic_id=topic.topic_id,
         )
         records.append(

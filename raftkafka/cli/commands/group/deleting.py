@@ -55,7 +55,7 @@ def delete_offsets(name: str, topics: Sequence[str], bootstrap_server: str, time
             wanted = [each for each in sorted(await admin.list_share_group_offsets(name)) if each.topic in names]
             await admin.delete_share_group_offsets(name, [each.topic for each in wanted])
             return wanted
-        committed = await admin.list_consumer_group_offsets(name)
+        committed = await admin.list_consumer_group_offsets(name, include_negative=True)
         wanted = [
             each
             for topic, numbers in scope

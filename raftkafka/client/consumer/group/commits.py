@@ -157,8 +157,9 @@ async def fetch_committed(
     *,
     timeout_s: float,
     require_stable: bool = False,
+    include_negative: bool = False,
 ) -> dict[TopicPartition, OffsetAndMetadata]:
-    """Return the committed offsets of these partitions, or of all for None. Raises ApiError."""
+    """Return the committed offsets of these partitions, or of all for None. A negative one counts as none. Raises ApiError."""
     request = api.OffsetFetch(
         groups=(api.OffsetFetchGroup(group_id=group_id, topics=topics),), require_stable=require_stable
     )
@@ -171,7 +172,7 @@ async def fetch_committed(
     for count, (name, each) in enumerate(rows, 1):
         if count % ROWS_MAX == 0:
             await sleep(0)
-        if each.committed_offset >= 0:
+        if each.committed_offset >= 0 or include_negative:
             place = OffsetAndMetadata(each.committed_offset, each.metadata or "", each.committed_leader_epoch)
             found[TopicPartition(name, each.partition)] = place
     return found

@@ -48,20 +48,10 @@ def join_with_late_instance_id(found: Difference) -> Predictions:
         yield {found.key: "FENCED_INSTANCE_ID" if is_taken else "UNKNOWN_MEMBER_ID"}
 
 
-@predicts("OffsetCommit", "TxnOffsetCommit")
-def negative_offset(found: Difference) -> Predictions:
-    """Only an unknown partition and a missing right come first."""
-    step, kafkas = found.step, found.kafkas_answer
-    if step.offset < 0:
-        codes = {key: code for key, code in kafkas.items() if key.endswith(" error") and not is_refusal(code)}
-        refused = {key: "INVALID_REQUEST" for key, code in codes.items() if not code.startswith("UNKNOWN_TOPIC_")}
-        yield refused | (Logs(found.our_past).transactions.get(step.producer, {}) if "transaction" in kafkas else {})
-
-
 @predicts("OffsetCommit")
 def commit_to_no_group(found: Difference) -> Predictions:
     step = found.step
-    if step.version >= 9 and step.member is not None and step.offset >= 0 and found.kafkas == "GROUP_ID_NOT_FOUND":
+    if step.version >= 9 and step.member is not None and found.kafkas == "GROUP_ID_NOT_FOUND":
         states = [answer for each, answer in found.before if "waiting" in answer and each.group == step.group]
         if not states or "share state" not in states[-1]:
             yield {found.key: "ILLEGAL_GENERATION"}

@@ -13,6 +13,12 @@ KNOWN: Final = (
         "A group with rare commits would lose its offsets during a short stop. Classic groups have the same rule.",
     ),
     Known(
+        "short retention of a commit",
+        "The retention time in OffsetCommit versions 2 to 4 counts only if it ends after the broker's. In Kafka, it also "
+        "shortens the retention.",
+        "kafka-go's admin client asks for one day in every commit, and the group would then lose its offsets.",
+    ),
+    Known(
         "OffsetCommit to an unknown group",
         "A member's commit fails with ILLEGAL_GENERATION in every version. Kafka sends GROUP_ID_NOT_FOUND from version 9 on.",
         "ILLEGAL_GENERATION makes a consumer join again, while GROUP_ID_NOT_FOUND ends it.",
@@ -39,12 +45,5 @@ KNOWN: Final = (
         "answers -1.",
         "With `auto.offset.reset=latest`, the group would skip what was written before its consumers noticed the partition.",
         starts.added_partition_has_a_start,
-    ),
-    Known(
-        "negative offsets",
-        "A commit of a negative offset fails with INVALID_REQUEST, before the member and the transaction are checked.",
-        "No record has a negative offset, and -1 in an OffsetFetch response means that nothing is committed.",
-        coordinators.negative_offset,
-        diverges=True,
     ),
 )

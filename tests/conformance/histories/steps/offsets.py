@@ -38,7 +38,7 @@ class CommitStep(MemberStep):
             | outsider
             | {
                 "places": dice.places(),
-                "offset": dice.odd(0.002, dice.randrange(100), -1),
+                "offset": dice.odd(0.05, dice.randrange(100), -1, -2, -7),
                 "metadata": dice.odd(0.2, "empty", *_METADATA),
                 "leader_epoch": dice.choice((-1, 0, 3)),
             }

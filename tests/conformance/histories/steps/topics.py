@@ -49,7 +49,11 @@ async def _until_gone(client: Client, topic: str) -> None:
     async def has_offsets(group: str) -> bool:
         rows = [{"name": client.name(topic), "partition_indexes": [0, 1, 2]}]
         found = await client.ask("OffsetFetch", 7, group_id=client.name(group), topics=rows, require_stable=True)
-        return any(each.committed_offset >= 0 or each.error_code for row in found.topics for each in row.partitions)
+        return any(
+            each.committed_offset != -1 or each.metadata or each.error_code
+            for row in found.topics
+            for each in row.partitions
+        )
 
     async def has_directories() -> bool:
         found = await client.ask("DescribeLogDirs", 4, topics=[{"topic": client.name(topic), "partitions": [0, 1, 2]}])

@@ -17,7 +17,7 @@ async def test_a_group_gets_its_offsets_only_if_all_are_in_partitions_that_are_b
     await os_world.leading(OFFSETS_TOPIC)
     await os_world.until(lambda: all(each.is_loaded for each in os_world.groups))
     cluster = new_cluster("closed")
-    closed = Position(topic_id=cluster.image.topic_ids["closed"], partition=0, offset=7)
+    closed = Position(topic_id=cluster.image.topic_ids["closed"], partition=0, offset=7, retention_ms=40)
     opened = replace(closed, topic_id=cluster.create("open", (1,)))
     positions = {
         "sound": (closed,),
@@ -32,3 +32,4 @@ async def test_a_group_gets_its_offsets_only_if_all_are_in_partitions_that_are_b
     os_world.groups.parts.catalog.image = cluster.image
     stored = [os_world.groups.shard_of(each).parts.group(each).offsets.get("closed", 0) for each in ("sound", "late")]
     assert [each and each.offset for each in stored] == [7, None]
+    assert stored[0].expire_timestamp_ms == stored[0].commit_timestamp_ms + 40

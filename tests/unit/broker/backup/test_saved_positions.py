@@ -104,10 +104,18 @@ async def test_no_share_group_skips_new_records_because_it_has_finished_lost_one
 # Consumer groups
 
 
-@pytest.mark.parametrize(("saved", "restored"), [(29, 29), (30, NEXT), (99, NEXT)])
+@pytest.mark.parametrize(("saved", "restored"), [(-2, -2), (-1, -1), (29, 29), (30, NEXT), (99, NEXT)])
 async def test_only_a_group_that_has_read_all_restored_records_moves_to_the_first_new_one(here, saved, restored):
     (billing,) = await read(here, here.log(commit("billing", saved)))
     assert billing.positions[0].offset == restored
+
+
+@pytest.mark.parametrize(("expiry_ms", "retention_ms"), [(-1, 0), (50, 40)])
+async def test_a_position_has_the_retention_that_its_commit_asked_for(here, expiry_ms, retention_ms):
+    value = records.CommittedOffset(offset=3, commit_timestamp_ms=10, expire_timestamp_ms=expiry_ms)
+    saved = batch_of([records.OffsetRecord(group_id="billing", topic="orders", partition=0, value=value)])
+    (billing,) = await read(here, here.log(saved))
+    assert billing.positions[0].retention_ms == retention_ms
 
 
 async def test_a_group_that_has_not_read_an_added_partition_begins_at_its_first_restored_record(here):

@@ -234,3 +234,19 @@ def test_the_known_partitions_count_only_in_the_log_that_they_were_written_to():
     value = replace(plain, topic_id=FOO, known_partitions=70_000, is_start=True)
     row = encode(OffsetRecord(group_id="g", topic="foo", partition=0, value=value), b"a" * 16)
     assert (decode(*row, b"a" * 16).value, decode(*row, b"b" * 16).value) == (value, plain)
+
+
+async def test_a_negative_commit_replaces_a_start_for_good(node):
+    await node.read(0)
+    node.grow(5)
+    await node.read(3, -1)
+    assert (await node.positions(3, 4), (await node.reloaded())[3]) == ({3: -1, 4: 0}, -1)
+
+
+async def test_a_start_and_a_rewritten_offset_keep_the_retention_of_the_client(node):
+    assert await node.committed(5, topic="foo", retention_time_ms=30 * DAY_MS) is E.NONE
+    node.grow(5)
+    assert (await node.reloaded())[4] == 0
+    values = [value for _, value in node.world.groups.shard_of("g").parts.groups.get("g").offsets]
+    assert {each.expire_timestamp_ms - each.commit_timestamp_ms for each in values} == {30 * DAY_MS}
+    assert {each.known_partitions for each in values if not each.is_start} == {5}

@@ -107,8 +107,12 @@ async def test_partitions_that_do_not_exist_are_refused_and_the_others_committed
     assert broker.shown() == {"t": 0}
 
 
-async def test_a_negative_offset_is_no_offset(broker):
-    assert await broker.committed(-1) is E.INVALID_REQUEST
+@pytest.mark.parametrize("offset", [-1, -2, -(1 << 63)])
+async def test_a_negative_offset_replaces_the_last_one_and_is_loaded_again(pair, offset):
+    assert await pair.committed(5) is await pair.committed(offset) is E.NONE
+    assert pair.shown() == {"t": offset}
+    await pair.reopen()
+    assert pair.shown() == {"t": offset}
 
 
 async def test_too_few_replicas_refuse_a_commit(make_world):

@@ -114,6 +114,13 @@ async def test_a_healthy_link_has_nothing_to_say_and_copies_a_streams_group(side
     assert sides.stored == {"audit": {0: 5}, "billing": {0: 5}}
 
 
+async def test_an_offset_below_minus_one_is_sent_after_the_other_groups_and_apart(sides):
+    sides.committed = AsyncMock(return_value={"audit": {("orders", 0): (-2, "")}, "billing": {("orders", 0): (-1, "")}})
+    assert await sides.round() == []
+    assert [[each.group_id for each in request.groups] for request in sides.requests] == [["billing"], ["audit"]]
+    assert sides.stored == {"audit": {0: -2}, "billing": {0: -1}}
+
+
 async def test_one_large_group_is_spread_over_requests(sides):
     sides.offsets = {("orders", each): (3, "é" * 16_000) for each in range(PARTITIONS)}
     assert await sides.round() == []

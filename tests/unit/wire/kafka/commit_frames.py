@@ -31,6 +31,6 @@ def _in_version_1(fields):
     for topic in fields["topics"]:
         body += string(topic["name"]) + len(topic["partitions"]).to_bytes(4)
         for row in topic["partitions"]:
-            body += row["partition_index"].to_bytes(4) + row["committed_offset"].to_bytes(8) + b"\xff" * 8
+            body += row["partition_index"].to_bytes(4) + row["committed_offset"].to_bytes(8, signed=True) + b"\xff" * 8
             body += string(row["committed_metadata"])
     return len(body).to_bytes(4) + body

@@ -15,7 +15,7 @@ from raftkafka.group.partition_of import partition_of
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.mirrors import CopiedGroup, CopyOffsets
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NodeId
+from raftkafka.model.ids import NO_OFFSET, NodeId
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.ports.peer import PeerUnavailableError
@@ -70,9 +70,20 @@ async def send(context: ControllerContext, groups: Sequence[CopiedGroup]) -> Out
                     fail(part.group_id, failure)
 
     bytes_max = min(REQUEST_BYTES, context.live.file.network.request_max_bytes // 2)
-    by_node = await in_slices(_by_coordinator, context.store.image, groups, bytes_max)
-    await asyncio.gather(*[send_to(*each) for each in by_node.items()])
+    for some in await in_slices(_low_offsets_apart, groups):
+        by_node = await in_slices(_by_coordinator, context.store.image, some, bytes_max)
+        await asyncio.gather(*[send_to(*each) for each in by_node.items()])
     return outcomes
+
+
+def _low_offsets_apart(groups: Sequence[CopiedGroup]) -> tuple[list[CopiedGroup], list[CopiedGroup]]:
+    """A coordinator of release 0.6.0 hangs up on an offset below -1, which must not hold back the other groups."""
+    usual: list[CopiedGroup] = []
+    low: list[CopiedGroup] = []
+    for group in sliced(groups):
+        is_low = any(each.offset < NO_OFFSET for topic in group.topics for each in topic.partitions)
+        (low if is_low else usual).append(group)
+    return usual, low
 
 
 async def _ask(context: ControllerContext, node_id: NodeId, parts: list[CopiedGroup]) -> list[ApiError | None]:
