@@ -9,8 +9,16 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.broker.fetch import empty_batches
 from raftkafka.broker.fetch.checks import FetchChecks, aborted_in, misses_tombstones, respond
+from raftkafka.broker.fetch.empty_batches import (
+    IsLive,
+    Reader,
+    RecordSearch,
+    last_as_placeholder,
+    reader_of,
+    with_end_marked,
+    without_needless,
+)
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.fetch.records import GROUP_READS, Deferred
 from raftkafka.broker.fetch.session import FetchRow, FetchSession
@@ -22,6 +30,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_OFFSET, Offset
 from raftkafka.model.slices import sliced_sparsely
+from raftkafka.storage.read.log_reads import EmptyTail
 from raftkafka.storage.read.planned_read import ReadResult, read_off_loop
 
 _NONE: Final = ErrorCode.NONE
@@ -41,6 +50,7 @@ class FetchAnswer:
         "_replica",
         "_request",
         "_throttle",
+        "_version",
         "_with_empty",
         "context",
         "is_whole",
@@ -62,6 +72,7 @@ class FetchAnswer:
     ) -> None:
         self._checks = checks
         self._request = request
+        self._version = context.kafka_version
         self._rack_id = request.rack_id
         self._replica = session.is_follower
         self._committed = request.isolation_level == READ_COMMITTED and not session.is_follower
@@ -96,14 +107,50 @@ class FetchAnswer:
     def _entry(self, row: FetchRow, partition: Partition, read: ReadResult) -> FetchPartitionResponse:
         wanted, records = row.asked, read.records
         if read.empty_batches and not self._replica:
+            if read.has_only_empty and self._goes_by_records(row):
+                return self._without_record(row, partition, read)
             self._with_empty[row] = partition
         size = len(records)
+        if read.first_offset < wanted.fetch_offset and size and self._reader(row) is Reader.RECORDS_ONLY:
+            records = with_end_marked(records)
         self._held_bytes += size
         self.offsets += read.next_offset - read.first_offset
         self.size_bytes += size
         if self._committed:
             return respond(partition, wanted, False, records, aborted_in(partition, wanted.fetch_offset, read))
         return respond(partition, wanted, self._replica, records)
+
+    def _reader(self, row: FetchRow) -> Reader:
+        return reader_of(self._version, row.asked)
+
+    def _goes_by_records(self, row: FetchRow) -> bool:
+        return self._reader(row) is not Reader.BY_BATCHES
+
+    def _may_stall(self, row: FetchRow, read: ReadResult, end: Offset) -> bool:
+        """Whether a consumer's read may not move it on, and `_read_again` must replace it."""
+        if read.first_offset < row.asked.fetch_offset and not isinstance(read.records, bytes | memoryview):
+            return self._reader(row) is Reader.RECORDS_ONLY  # `with_end_marked` needs the bytes of a region.
+        return read.next_offset < end and read.has_only_empty and not self._replica
+
+    def _without_record(self, row: FetchRow, partition: Partition, read: ReadResult) -> FetchPartitionResponse:
+        """The entry for empty batches that the consumer may not pass. If the log ends with them, its next fetches wait."""
+        if read.next_offset < self._end_of(partition):
+            return respond(partition, row.asked, False)
+        tail = EmptyTail(start=row.asked.fetch_offset, end=read.next_offset, last_batch=last_as_placeholder(read))
+        partition.log.reads.empty_tail = tail
+        return self._at_empty_tail(row, partition, tail)
+
+    def _at_empty_tail(self, row: FetchRow, partition: Partition, tail: EmptyTail) -> FetchPartitionResponse:
+        """This entry counts neither toward `min_bytes` nor as the first batch, because KafkaJS asks for it again and again."""
+        is_withheld = self._reader(row) is Reader.RECORDS_ONLY
+        return respond(partition, row.asked, False, b"" if is_withheld else tail.last_batch)
+
+    def _is_live(self, row: FetchRow, partition: Partition) -> IsLive:
+        if self._goes_by_records(row):
+            return lambda producer_id, epoch: False
+        # A table that was rebuilt or copied has all producers of the log until their next expiry check.
+        producers, cutoff_ms = partition.log.producers, self._checks.expiry_cutoff_ms()
+        return lambda producer_id, epoch: producers.is_active(producer_id, epoch, cutoff_ms)
 
     def _end_of(self, partition: Partition) -> Offset:
         if self._replica:
@@ -123,12 +170,10 @@ class FetchAnswer:
         return self.response(entries)
 
     def _drop_empty_batches(self) -> None:
-        cutoff_ms = self._checks.expiry_cutoff_ms()
         while self._with_empty:
             row, partition = self._with_empty.popitem()
             entry = self._answers[row]
-            records = empty_batches.without_needless(entry.records, partition.log.producers, cutoff_ms)
-            self._answers[row] = replace(entry, records=records)
+            self._answers[row] = replace(entry, records=without_needless(entry.records, self._is_live(row, partition)))
 
     def response(self, entries: Iterable[FetchPartitionResponse]) -> FetchResponse:
         return FetchResponse(
@@ -209,6 +254,8 @@ class FetchAnswer:
             return False  # `_complete` meets the error again, and deals with it
         if read is None or (read.unfit_bytes and deferred.is_first):
             return False
+        if self._may_stall(deferred.row, read, self._end_of(partition)):
+            return False
         self._held_bytes -= deferred.size
         self._answers[deferred.row] = self._entry(deferred.row, partition, read)
         return True
@@ -217,7 +264,6 @@ class FetchAnswer:
         """Finish a read that has failed, has no valid plan, has found a large batch or has seen its partition change."""
         self._held_bytes -= deferred.size
         row, wanted, partition = deferred.row, deferred.wanted, deferred.partition
-        offset, log = deferred.local_offset, partition.log
         try:
             # Leadership may have moved during a read, and the log may have been truncated and extended. Batches of a
             # later epoch would hide from a follower that its log diverges below them.
@@ -225,16 +271,8 @@ class FetchAnswer:
                 return
             end = self._end_of(partition)
             read = None if deferred.planned is None else deferred.planned.outcome()
-            if read is None:
-                read = deferred.begun or await log.reads.read_cold(
-                    offset, max_bytes=deferred.size, end=end, min_one=False
-                )
-                if not self._replica:
-                    read = await empty_batches.continued(log.reads, read, max_bytes=deferred.size, end=end)
-                if not self._may_serve(deferred):
-                    return
-            if read.unfit_bytes and deferred.is_first and self.reservation.grow(self._held_bytes + read.unfit_bytes):
-                read = await log.reads.read_cold(offset, max_bytes=read.unfit_bytes, end=end, min_one=False)
+            if read is None or (read.unfit_bytes and deferred.is_first) or self._may_stall(row, read, end):
+                read = await self._read_again(deferred, end)
                 if not self._may_serve(deferred):
                     return
             self._answers[row] = self._entry(row, partition, read)
@@ -244,6 +282,27 @@ class FetchAnswer:
         except (CorruptionError, StorageError) as error:
             partition.take_offline(error)
             self._answers[row] = self._checks.refusal(wanted, ErrorCode.KAFKA_STORAGE_ERROR, self._replica)
+
+    async def _read_again(self, deferred: Deferred, end: Offset) -> ReadResult:
+        """Read without a plan. Raises as `_may_serve` and `LogReads.read_cold`."""
+        row, offset, reads = deferred.row, deferred.local_offset, deferred.partition.log.reads
+
+        def make_room(size_bytes: int) -> bool:
+            return deferred.is_first and self.reservation.grow(self._held_bytes + size_bytes)
+
+        if not self._replica:
+            search = RecordSearch(
+                reads=reads,
+                end=end,
+                is_live=self._is_live(row, deferred.partition),
+                make_room=make_room,
+                may_go_on=lambda: self._may_serve(deferred),
+            )
+            return await search.read(offset, deferred.size)
+        read = await reads.read_cold(offset, max_bytes=deferred.size, end=end, min_one=False)
+        if read.unfit_bytes and self._may_serve(deferred) and make_room(read.unfit_bytes):
+            return await reads.read_cold(offset, max_bytes=read.unfit_bytes, end=end, min_one=False)
+        return read
 
     def _may_serve(self, deferred: Deferred) -> bool:
         """False if the client has gone or has asked for something else, or if a follower has to start again now.

@@ -14,7 +14,7 @@ from raftkafka.model.api.fetch import FetchPartition
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import Offset
 from raftkafka.replica.leader import LeaderState
-from raftkafka.storage.read.planned_read import PlannedRead, ReadResult
+from raftkafka.storage.read.planned_read import PlannedRead
 
 GROUP_READS: Final = 32
 """One switch to a thread serves this many reads. The limit bounds the work on the loop, and the descriptors in use."""
@@ -28,7 +28,7 @@ ON_LOOP_BYTES: Final = 2 << 20
 @frozen
 class Deferred:
     """A read of at most `size` bytes. `planned` is None if even finding the first batch needs the device, or if the read
-    may have to pass segments without records.
+    may have to pass batches without records.
     """
 
     row: FetchRow
@@ -39,12 +39,8 @@ class Deferred:
     planned: PlannedRead | None
     size: int
     is_first: bool
-    begun: ReadResult | None = None
-    """The empty batches with which the store's part of the log ends. The read goes on after them."""
-
-    @property
-    def local_offset(self) -> Offset:
-        return self.wanted.fetch_offset if self.begun is None else self.begun.next_offset
+    local_offset: Offset
+    """The fetch offset, or the offset after the empty batches with which the store's part of the log ends."""
 
 
 @cache

@@ -153,6 +153,13 @@ class FetchRequest(FetchAnswer):
         # An offset between the high watermark and the log end is valid, but has no visible records yet.
         if end <= wanted.fetch_offset <= partition.appender.log_end_offset:
             return self._nothing_to_read(row, partition) if self._listens else respond(partition, wanted, self._replica)
+        tail = partition.log.reads.empty_tail
+        if (
+            tail is not None
+            and max(tail.start, partition.earliest_offset) <= wanted.fetch_offset < end == tail.end
+            and self._goes_by_records(row)
+        ):
+            return self._at_empty_tail(row, partition, tail)
         max_bytes = wanted.max_bytes if wanted.max_bytes < self._left_bytes else self._left_bytes  # noqa: FURB136
         if (max_bytes <= 0 and not self._is_first) or (self._throttle is not None and self._is_held_up(partition)):
             return None
@@ -178,7 +185,7 @@ class FetchRequest(FetchAnswer):
         if (read := read_at_most(max_bytes=min(max_bytes, room))) is None and had_failed:
             raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR)
         row.has_failed = False
-        if read is not None and read.unfit_bytes and self._is_first:
+        while read is not None and read.unfit_bytes and self._is_first:  # The first such batch may be empty.
             if read.unfit_bytes > room and not reservation.grow(read.unfit_bytes):
                 self.lacks_memory = True
                 return None
@@ -189,11 +196,13 @@ class FetchRequest(FetchAnswer):
             if self._request.min_bytes <= 1 or self._downloads == len(self.session.rows):
                 self.max_wait_s = max(self.max_wait_s, remote.fetch_wait_s)
             return None
+        if read.has_only_empty and read.next_offset >= end and self._goes_by_records(row):
+            return self._entry(row, partition, read)
         self._is_cut_short = self.leaves_backlog = True
         if not (size := len(read.records)):
             return None
         if read.has_only_empty and partition.appender.log_start_offset <= read.next_offset < end:
-            self._defer(row, partition, None, max(size, min(max_bytes, room)), max_bytes, begun=read)
+            self._defer(row, partition, None, max(size, min(max_bytes, room)), max_bytes, start=read.next_offset)
             return None
         self._left_bytes, self._is_first = self._left_bytes - size, False
         return self._entry(row, partition, read)
@@ -219,12 +228,16 @@ class FetchRequest(FetchAnswer):
                     return None
                 room = max_bytes
                 read = planned.read_cached(size) if size <= SMALL_BYTES else self._read_large(planned, size)
+        if read is not None and self._may_stall(row, read, end):
+            planned, read, size = None, None, max(size, limit)
         if room < max_bytes and (planned is None or room < planned.available_bytes):
             self.lacks_memory = reservation.is_allowance
             self._is_cut_short, self._left_bytes = True, 0
         if read is None:
             self._defer(row, partition, planned, size, max_bytes)
             return None
+        if read.empty_batches and read.has_only_empty and self._goes_by_records(row):
+            return self._entry(row, partition, read)
         size = len(read.records)
         if read.next_offset >= end:
             self._found_bytes += size
@@ -257,7 +270,7 @@ class FetchRequest(FetchAnswer):
         size: int,
         max_bytes: int,
         *,
-        begun: ReadResult | None = None,
+        start: Offset | None = None,
     ) -> None:
         """Count `size` bytes as read. `answer_deferred` adds the entry."""
         if planned is not None:
@@ -271,7 +284,7 @@ class FetchRequest(FetchAnswer):
                 planned=planned,
                 size=size,
                 is_first=self._is_first,
-                begun=begun,
+                local_offset=row.asked.fetch_offset if start is None else start,
             )
         )
         self._held_bytes += size

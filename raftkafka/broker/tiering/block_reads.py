@@ -15,7 +15,6 @@ from contextlib import suppress
 from itertools import islice
 from typing import Final, NamedTuple
 
-from raftkafka.broker.fetch.empty_batches import SEGMENTS_MAX
 from raftkafka.broker.object_store.cache import NotLoadedError
 from raftkafka.broker.object_store.objects import BlockKey, Objects, key_of
 from raftkafka.broker.partitions.partition import Partition
@@ -25,6 +24,8 @@ from raftkafka.storage.read.planned_read import ReadResult
 from raftkafka.storage.tier import blocks, formats
 from raftkafka.storage.tier.formats import Block, Entry, Index
 
+EMPTY_READS_MAX: Final = 256
+"""One attempt of a fetch passes this many runs of empty batches. The event loop waits meanwhile."""
 DEPTH_MAX: Final = 64
 AHEAD_BYTES_MAX: Final = 64 << 20
 """The most that one reader downloads ahead. With 50 ms to the first byte, that carries more than 1 GB/s."""
@@ -88,7 +89,7 @@ def read_next_records(
     end_in_store = min(end, partition.log.log_start_offset)
     if offset < (noted := notes.get(note_key) or offset) < end_in_store:
         offset = noted
-    for _ in range(SEGMENTS_MAX):
+    for _ in range(EMPTY_READS_MAX):
         result = read(objects, partition, offset, max_bytes=max_bytes, end=end)
         if not result.has_only_empty or result.next_offset >= end_in_store:
             break

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import AbstractContextManager
 from functools import partial
+from typing import NamedTuple
 
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import Offset, TimestampMs
@@ -21,6 +22,14 @@ class LogChangedError(Exception):
     """Segments were truncated, replaced or removed while a search had paused. The caller starts again."""
 
 
+class EmptyTail(NamedTuple):
+    """Offsets without a record, with which the readable part of a log has ended."""
+
+    start: Offset
+    end: Offset
+    last_batch: bytes
+
+
 class LogReads:
     """The reads of one log. They stay within its offsets, and notice if it changes while they wait."""
 
@@ -29,6 +38,8 @@ class LogReads:
         self._segments = segments
         self._reader = reader
         self.is_closed = False
+        self.empty_tail: EmptyTail | None = None
+        """A note of the last fetch that has found one. `forget` drops it."""
 
     def read(self, offset: Offset, *, max_bytes: int, end: Offset, min_one: bool = True) -> ReadResult | None:
         """Read whole batches, starting with the one that contains `offset` and ending below `end`.
@@ -122,6 +133,7 @@ class LogReads:
     def forget(self) -> None:
         """Invalidate the reads in progress, because segments are truncated or removed."""
         self._reader.forget()
+        self.empty_tail = None
 
     def searching(self) -> AbstractContextManager[None]:
         """Within this block, `lookup` may pause. It then raises as `offset_for_timestamp`."""

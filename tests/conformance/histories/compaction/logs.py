@@ -105,7 +105,7 @@ class Log:
     async def _fetch(self, offset: int) -> Any:
         rows = [{"topic": self.name, "partitions": [{"fetch_offset": offset, "partition_max_bytes": _BYTES_MAX}]}]
         values = {"replica_id": -1, "max_wait_ms": 0, "min_bytes": 0, "max_bytes": _BYTES_MAX, "isolation_level": 1}
-        return (await self.client.ask("Fetch", 11, session_epoch=-1, topics=rows, **values)).responses[0].partitions[0]
+        return (await self.client.ask("Fetch", 12, session_epoch=-1, topics=rows, **values)).responses[0].partitions[0]
 
     async def remains(self, ticks: range) -> Remains:
         """`ticks` has the offsets of the ticks with which the log ends."""

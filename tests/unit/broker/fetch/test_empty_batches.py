@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 from functools import partial
 
 import pytest
 
-from raftkafka.broker.fetch import empty_batches
 from raftkafka.broker.logs.cleaner import LogCleaner, LoopWorkers
 from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchResponse
 from raftkafka.model.context import RequestContext
@@ -14,7 +14,6 @@ from raftkafka.record.build import encode_records
 from raftkafka.record.header import HEADER_BYTES, iter_headers, read_header, stamp
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.rewrite import emptied
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.read import runs
 
 EMPTIED = 12
@@ -76,12 +75,9 @@ async def test_a_consumer_gets_the_next_record_without_the_empty_batches_before_
     assert await counts_in(ask(world, partition, EMPTIED)) == [1]
 
 
-async def test_the_read_keeps_its_limits(world, monkeypatch):
-    partition = await compacted(world)
-    assert await offsets_in(ask(world, partition, 0, 3 * HEADER_BYTES + 1)) == [2]
-    assert await offsets_in(ask(world, partition, 0, (EMPTIED + 1) * HEADER_BYTES)) == [EMPTIED - 1]
-    monkeypatch.setattr(empty_batches, "SEGMENTS_MAX", 4)
-    assert await offsets_in(ask(world, partition, 0)) == [4]
+@pytest.mark.parametrize("max_bytes", [1, 3 * HEADER_BYTES + 1, (EMPTIED + 1) * HEADER_BYTES])
+async def test_the_first_batch_with_records_may_exceed_the_limit(world, max_bytes):
+    assert await offsets_in(ask(world, await compacted(world), 0, max_bytes)) == [EMPTIED]
 
 
 async def test_a_follower_gets_one_segment_at_a_time(world):
@@ -116,11 +112,33 @@ async def test_a_consumer_gets_only_the_empty_batches_of_known_producers_and_a_l
 
 
 @pytest.mark.parametrize(("epoch", "cutoff_ms", "stays"), [(0, 499, True), (0, 500, False), (1, 499, False)])
-def test_an_empty_batch_of_an_old_epoch_or_of_a_producer_that_is_due_to_expire_is_needless(epoch, cutoff_ms, stays):
-    record = bytes(encode_records([(b"key", b"value", 500, ())], producer_id=7, producer_epoch=0, base_sequence=0))
-    producers, empty = ProducerTable(0), bytes(emptied(read_header(record)))
-    producers.note(7, epoch, 0, 0, 0, 500)
-    assert empty_batches.without_needless(empty + record, producers, cutoff_ms) == empty * stays + record
+async def test_an_empty_batch_of_an_old_epoch_or_of_an_expired_producer_is_needless(world, epoch, cutoff_ms, stays):
+    partition = await as_left_by_release_0_5(world)
+    del partition.log.producers.packed[8]
+    partition.log.producers.note(8, epoch, 0, 0, 2, 500)
+    world.fetch.checks.expiry_cutoff_ms = lambda: cutoff_ms
+    assert await offsets_in(ask(world, partition, 0)) == [0, *[2] * stays, 5, 6]
+
+
+@pytest.mark.parametrize(("version", "offsets"), [(10, []), (11, [6])])
+async def test_a_client_that_goes_by_records_waits_at_the_empty_end_of_a_log(world, version, offsets):
+    partition = await as_left_by_release_0_5(world)
+    context = RequestContext(listener="PLAINTEXT", client_address="test", kafka_version=version)
+    pending = world.ask(partition, 6, context=context, max_wait_ms=500)
+    await asyncio.sleep(0.4)
+    assert not pending.done()
+    assert await offsets_in(pending) == offsets
+    pending = world.ask(partition, 6, context=context, max_wait_ms=500)
+    world.send(partition, acks=1, records=memoryview(encode_records([(b"key", b"value", 500, ())])))
+    assert await offsets_in(pending) == [7]
+
+
+async def test_a_truncation_drops_the_note_of_an_empty_end(world):
+    partition = await as_left_by_release_0_5(world)
+    world.ask(partition, 6, context=RequestContext(listener="PLAINTEXT", client_address="test", kafka_version=10))
+    assert partition.log.reads.empty_tail[:2] == (6, 7)
+    partition.log.reads.forget()
+    assert partition.log.reads.empty_tail is None
 
 
 async def test_a_follower_gets_every_empty_batch(world):
