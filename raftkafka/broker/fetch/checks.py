@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from raftkafka.broker.fetch.session import FetchRow
+from raftkafka.broker.fetch.session import FetchRow, Topics
 from raftkafka.broker.fetch.throttle import ReplicaThrottle
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
@@ -67,14 +67,16 @@ class FetchChecks:
         if rack_id and not replica and partition.appender.leader is None:
             # KIP-392: a follower serves a rack-aware consumer the records that it knows to be committed.
             _check_follower(partition, wanted.current_leader_epoch)
-            if partition.appender.high_watermark < wanted.fetch_offset <= partition.appender.log_end_offset:
+            is_ahead = partition.appender.high_watermark < wanted.fetch_offset <= partition.appender.log_end_offset
+            if is_ahead and row.session.topics is Topics.NATIVE_IDS:
                 raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
             return partition
         leader = partition.check_leader(wanted.current_leader_epoch)
         if replica:
             return partition
-        if not leader.hw_serves_consumers():
-            # An earlier leader may have served records above this high watermark: wait until it catches up.
+        if not leader.hw_serves_consumers() and (row.session.topics is Topics.NATIVE_IDS or leader.is_hidden):
+            # An earlier leader may have reported a higher watermark. Several Kafka clients fail at this code, so they
+            # are served, and `respond` tells them the start of this epoch.
             raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
         return partition
 
@@ -189,15 +191,29 @@ def respond(
     high_watermark, log_start = partition.appender.high_watermark, partition.appender.log_start_offset
     # Without an undecided transaction, the property would give the high watermark at several times the cost.
     is_stable = partition.log.producers.stable_below(high_watermark) == high_watermark >= log_start
+    stable_offset = high_watermark if is_stable else partition.last_stable_offset
+    if high_watermark < partition.appender.serves_from and not replica and partition.leader is not None:
+        high_watermark, stable_offset = _inherited_ends(partition, partition.leader.epoch_start_offset)
     return FetchPartitionResponse(
         topic_id=wanted.topic_id,
         partition=wanted.partition,
         high_watermark=high_watermark,
-        last_stable_offset=high_watermark if is_stable else partition.last_stable_offset,
+        last_stable_offset=stable_offset,
         log_start_offset=log_start if replica or log_start > partition.appender.tier_end else partition.head.start,
         records=records,
         aborted_transactions=aborted,
     )
+
+
+def _inherited_ends(partition: Partition, epoch_start: Offset) -> tuple[Offset, Offset]:
+    """The high watermark and the last stable offset that a new leader has once its followers have its records.
+
+    No earlier leader has reported higher ones (I7). Lower ones would tell a consumer that it has read everything.
+    """
+    producers, end = partition.log.producers, max(epoch_start, partition.high_watermark)
+    open_from = [first for first, marker in producers.decided if marker >= end]
+    stable = min(end, next(iter(producers.undecided.values()), end), *open_from)
+    return end, Offset(max(stable, partition.log.log_start_offset))
 
 
 def aborted_in(partition: Partition, start: Offset, read: ReadResult) -> tuple[AbortedTransaction, ...]:

@@ -281,6 +281,7 @@ def _leader(one: FetchPartitionResponse) -> bytes:
 
 
 def _known(code: ErrorCode, version: int) -> ErrorCode:
-    if code is ErrorCode.KAFKA_STORAGE_ERROR and version <= 5:
+    # Kafka answers no Fetch with OFFSET_NOT_AVAILABLE, and kafka-go and sarama hand that code to the application.
+    if code is ErrorCode.OFFSET_NOT_AVAILABLE or (code is ErrorCode.KAFKA_STORAGE_ERROR and version <= 5):
         return ErrorCode.NOT_LEADER_OR_FOLLOWER
     return code

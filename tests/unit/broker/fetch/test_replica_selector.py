@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from raftkafka.broker.fetch.replica_selector import RackAwareReplicaSelector
+from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId
 
@@ -62,6 +63,9 @@ async def test_a_follower_serves_up_to_its_watermark_and_says_what_it_does_not_h
     assert only(world.ask(orders, 1, rack_id="rack1")).error_code is ErrorCode.NONE
     assert only(world.ask(orders, 2, rack_id="rack1")).error_code is ErrorCode.OFFSET_NOT_AVAILABLE
     assert only(world.ask(orders, 3, rack_id="rack1")).error_code is ErrorCode.OFFSET_OUT_OF_RANGE
+    kafka_client = RequestContext(listener="PLAINTEXT", client_address="test", kafka_version=11)
+    ahead = only(world.ask(orders, 2, rack_id="rack1", context=kafka_client))
+    assert (ahead.error_code, len(ahead.records)) == (ErrorCode.NONE, 0)
 
 
 async def test_a_follower_serves_only_in_its_epoch_and_only_who_asked_for_the_nearest(world, orders):

@@ -12,6 +12,7 @@ from raftkafka.model.api.fetch import Fetch, FetchPartition
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode, InvariantViolationError, StorageError
 from raftkafka.model.ids import LeaderEpoch, NodeId, PartitionIndex, TopicId, TopicIdPartition
+from raftkafka.record.header import iter_headers
 
 
 @pytest.fixture
@@ -163,6 +164,47 @@ async def test_a_new_leader_shows_nothing_before_its_watermark_has_reached_its_e
     await world.until(lambda: shared.log.flushed_offset == 1)
     world.ask(shared, 1, follower=2, last_fetched_epoch=0)
     assert only(world.ask(shared, 0)).error_code is ErrorCode.NONE
+
+
+def kafka_client():
+    return RequestContext(listener="PLAINTEXT", client_address="test", kafka_version=10)
+
+
+@pytest.mark.parametrize("isolation_level", [0, 1])
+async def test_a_kafka_client_of_a_new_leader_gets_committed_records_and_no_lower_end(world, shared, isolation_level):
+    world.send(shared, acks=1)
+    await world.until(lambda: shared.log.flushed_offset == 1)
+    world.ask(shared, 1, follower=2, last_fetched_epoch=0)
+    world.send(shared, acks=1)
+    world.set_leader(shared.topic_partition, 2)
+    world.set_leader(shared.topic_partition, 1)
+    assert shared.high_watermark == 1
+    for offset, batches in enumerate([1, 0, 0]):
+        entry = only(world.ask(shared, offset, context=kafka_client(), isolation_level=isolation_level))
+        assert (entry.error_code, entry.high_watermark, entry.last_stable_offset) == (ErrorCode.NONE, 2, 2)
+        assert len(list(iter_headers(entry.records))) == batches
+    pending = world.ask(shared, 1, context=kafka_client(), max_wait_ms=60_000)
+    await world.until(lambda: shared.log.flushed_offset == 2)
+    world.ask(shared, 2, follower=2, last_fetched_epoch=0)
+    assert len(only(await pending).records)
+
+
+@pytest.mark.parametrize(("marker_offset", "stable_offset"), [(None, 1), (2, 3), (3, 1)])
+async def test_a_new_leader_reports_the_stable_offset_of_its_epochs_start(world, shared, marker_offset, stable_offset):
+    for _ in range(3):
+        world.send(shared, acks=1)
+    world.set_leader(shared.topic_partition, 2)
+    world.set_leader(shared.topic_partition, 1)
+    if marker_offset is None:
+        shared.log.producers.undecided[7] = 1
+    else:
+        shared.log.producers.decided.append((1, marker_offset))
+    assert only(world.ask(shared, 0, context=kafka_client())).last_stable_offset == stable_offset
+
+
+async def test_a_kafka_client_gets_nothing_of_a_partition_that_is_being_restored(world, shared):
+    shared.leader.set_hidden(True)
+    assert only(world.ask(shared, 0, context=kafka_client())).error_code is ErrorCode.OFFSET_NOT_AVAILABLE
 
 
 # Followers

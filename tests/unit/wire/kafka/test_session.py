@@ -134,6 +134,14 @@ def test_fetch(version):
     assert third.error_code == (100 if version >= 13 else 3)
 
 
+@pytest.mark.parametrize("version", [4, 10, 17])
+def test_a_fetch_is_never_answered_with_offset_not_available(version):
+    server, incoming = received(fetch_of(version, offset=0, epoch=-1, session_id=0))
+    refused = FetchPartitionResponse(topic_id=ORDERS, partition=0, error_code=ErrorCode.OFFSET_NOT_AVAILABLE)
+    told = answered(server, incoming, FetchResponse(partitions=(refused,)))
+    assert told.responses[0].partitions[0].error_code == ErrorCode.NOT_LEADER_OR_FOLLOWER
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("key", sorted(VERSIONS.keys() & REQUESTS.keys()))
 def test_any_request_is_understood_or_refused(key):
