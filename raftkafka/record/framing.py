@@ -9,6 +9,7 @@ from struct import Struct
 from typing import Final
 
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.slices import pause
 from raftkafka.record.header import LENGTH_OVERHEAD, MAGIC, TRANSACTIONAL
 
 _START: Final = Struct(">qi")  # base offset and length
@@ -30,16 +31,21 @@ def only_batch(records: memoryview) -> memoryview:
         raise ApiError(ErrorCode.INVALID_RECORD, f"record batch of version {records[_MAGIC_AT]}; only 2 is accepted")
     if size < len(records) and _whole_size(records[size:]) is not None:
         raise ApiError(ErrorCode.INVALID_RECORD, "a request may hold only one record batch for each partition")
-    base_offset = _START.unpack_from(records)[0]
-    if base_offset:
-        raise ApiError(ErrorCode.INVALID_RECORD, f"the base offset of a produced batch must be 0, not {base_offset}")
     return records[:size]
 
 
+def check_base_offset(batch: memoryview) -> None:
+    """Raise ApiError (INVALID_RECORD) unless the result of `only_batch` is numbered from 0."""
+    if base_offset := _START.unpack_from(batch)[0]:
+        raise ApiError(ErrorCode.INVALID_RECORD, f"the base offset of a produced batch must be 0, not {base_offset}")
+
+
 def has_transactional_batch(records: memoryview) -> bool:
-    """Looks only at the headers, up to the first that is none of a batch."""
+    """Looks only at the headers, up to the first that is none of a batch. May pause."""
     at, last = 0, len(records) - _FLAGS_AT
     while at < last and records[at + _MAGIC_AT] == MAGIC:
+        if at:
+            pause()
         if records[at + _FLAGS_AT] & TRANSACTIONAL:
             return True
         length: int = _START.unpack_from(records, at)[1]

@@ -10,6 +10,7 @@ from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.authorization.hidden_names import without_texts
 from raftkafka.broker.authorization.rules import ERRORS, Access, topic_rows
 from raftkafka.broker.authorization.topic_changes import why_not_create
+from raftkafka.broker.produce.checked_rows import refused_whole
 from raftkafka.broker.responses.partial_refusals import Proceed, after
 from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api import Request, Response
@@ -43,7 +44,7 @@ def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome
         for row in sliced_rows(rows):
             if has_transactional_batch(row.records):
                 access.authorizer.refused(access.context, _WRITE, _TRANSACTIONAL_ID, name or "", api=access.api)
-                return _refused_transaction(access, request)
+                return refused_whole(access.context, request, ERRORS[_TRANSACTIONAL_ID])
         if name is not None:
             request = replace(request, transactional_id=None, adds_partitions=False)
     return proceed(request) if access.may_all(_WRITE, rows) else _produce_partly(access, request, proceed)
@@ -64,14 +65,6 @@ def _produce_partly(access: Access, request: Produce, proceed: Proceed) -> Outco
         proceed(replace(request, partitions=allowed))
     access.context.unanswered = _REFUSED
     return None
-
-
-def _refused_transaction(access: Access, request: Produce) -> Outcome:
-    code = ERRORS[_TRANSACTIONAL_ID]
-    if request.acks == 0:
-        access.context.unanswered = code
-        return None
-    return request.refusal(code)
 
 
 def check_cancel(access: Access, request: CancelScheduled, proceed: Proceed) -> Outcome:

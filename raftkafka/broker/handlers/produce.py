@@ -13,7 +13,7 @@ from typing import Final
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.produce.checked_rows import CheckedPartition
+from raftkafka.broker.produce.checked_rows import CheckedPartition, early_verdict
 from raftkafka.broker.produce.checks import CheckingProduce
 from raftkafka.broker.produce.commits import PendingProduce, PendingProduces
 from raftkafka.broker.requests.services import Routes, Services
@@ -46,7 +46,7 @@ class ProduceHandler:
         """Appends before it returns: the views in `request` are not touched afterwards."""
         acks, rows = request.acks, request.partitions
         if not ALL <= acks <= 1:
-            return _invalid_acks(request)
+            return self._invalid_acks(context, request)
         responses: list[ProducePartitionResponse] = []
         pending = None
         for position, wanted in enumerate(rows):
@@ -71,6 +71,16 @@ class ProduceHandler:
             return ProduceResponse(partitions=tuple(responses))
         return pending.start(max(0, request.timeout_ms) / 1000)
 
+    def _invalid_acks(self, context: RequestContext, request: Produce) -> ProduceResponse:
+        """As in Kafka, a missing partition and an early verdict come first."""
+        invalid = ApiError(ErrorCode.INVALID_REQUIRED_ACKS, f"acks must be -1, 0 or 1, not {request.acks}")
+        responses = []
+        for row in sliced_rows(request.partitions):
+            exists = self._store.image.partition(TopicIdPartition(row.topic_id, row.partition)) is not None
+            error = early_verdict(row) or invalid if exists else ApiError(ErrorCode.UNKNOWN_TOPIC_ID)
+            responses.append(self._refusal(context, row, None, error))
+        return ProduceResponse(partitions=tuple(responses))
+
     def _append_row(
         self,
         context: RequestContext,
@@ -86,7 +96,7 @@ class ProduceHandler:
             if not self._has_lease():
                 raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker has lost touch with the controller")
             if type(wanted) is CheckedPartition and wanted.verdict is not None:
-                check_writer(partition.appender, wanted.leader_epoch, False, True)
+                partition.check_leader(wanted.leader_epoch)
                 responses.append(self._refusal(context, wanted, partition, wanted.verdict))
                 return None
             if context.refused_batches.behind or partition.behind_uncommitted:
@@ -98,12 +108,14 @@ class ProduceHandler:
         except ApiError as error:
             responses.append(self._refusal(context, wanted, partition, error))
             return None
+        # Kafka gives the time of a repeated batch as its append time, whatever the topic's timestamp type.
+        is_repeated = not appended.bytes and context.kafka_version >= 0
         responses.append(
             ProducePartitionResponse(
                 topic_id=wanted.topic_id,
                 partition=wanted.partition,
                 base_offset=appended.first_offset,
-                log_append_time_ms=appended.log_append_time_ms,
+                log_append_time_ms=appended.max_timestamp if is_repeated else appended.log_append_time_ms,
                 log_start_offset=partition.earliest_offset,
             )
         )
@@ -151,20 +163,6 @@ def _check_batch_before(
         code = code or ErrorCode.NOT_LEADER_OR_FOLLOWER
     if code is not None and partition.log.producers.lacks_batch_before(*numbers):
         raise ApiError(code, "the producer's previous batch was refused with this error, and must come first")
-
-
-def _invalid_acks(request: Produce) -> ProduceResponse:
-    return ProduceResponse(
-        partitions=tuple(
-            ProducePartitionResponse(
-                topic_id=wanted.topic_id,
-                partition=wanted.partition,
-                error_code=ErrorCode.INVALID_REQUIRED_ACKS,
-                error_message=f"acks must be -1, 0 or 1, not {request.acks}",
-            )
-            for wanted in sliced_rows(request.partitions)
-        )
-    )
 
 
 def routes(services: Services) -> Routes:

@@ -8,17 +8,17 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from raftkafka.model.api.produce import ProducePartition
+from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse
 from raftkafka.model.bad_records import BadRecordsError
+from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.record.compression import Workspace, WorkspaceFullError
-from raftkafka.record.framing import only_batch
-from raftkafka.record.header import COMPRESSION_MASK, HEADER_BYTES, TRANSACTIONAL, BatchHeader
+from raftkafka.record.framing import check_base_offset, only_batch
+from raftkafka.record.header import COMPRESSION_MASK, HEADER_BYTES
 from raftkafka.record.packed import FULL, unfolded_size
 from raftkafka.record.produced import Rules, UnusableBatchError, check_produced
 
-_NO_RECORDS: Final = memoryview(b"")
 _FLAGS_AT: Final = 22  # the low byte of the attributes
 
 
@@ -27,6 +27,34 @@ class CheckedPartition(ProducePartition):
     """A row whose `records` are ready to be stored, unless `verdict` is the reason to refuse them."""
 
     verdict: ApiError | None
+    is_early: bool = False
+    """The verdict is on the row's framing or its transaction. As in Kafka, it precedes those on `acks` and the records."""
+
+
+def refused_early(row: ProducePartition, error: ApiError) -> CheckedPartition:
+    """The row with an early verdict. It adds no partition to a transaction."""
+    return CheckedPartition(
+        topic_id=row.topic_id,
+        partition=row.partition,
+        leader_epoch=row.leader_epoch,
+        records=row.records,
+        verdict=ApiError(error.code, error.message),  # the traceback would keep its frames alive
+        is_early=True,
+    )
+
+
+def early_verdict(row: ProducePartition) -> ApiError | None:
+    return row.verdict if type(row) is CheckedPartition and row.is_early else None
+
+
+def refused_whole(
+    context: RequestContext, request: Produce, code: ErrorCode, message: str | None = None
+) -> ProduceResponse | None:
+    """The outcome of a request whose rows all fail with an error that producers do not retry. May pause."""
+    if request.acks:
+        return request.refusal(code, message)
+    context.unanswered = code
+    return None
 
 
 def copied(row: ProducePartition) -> ProducePartition:
@@ -44,14 +72,13 @@ class RowChecks(NamedTuple):
 
     now_ms: int
     is_kafka: bool
-    has_transactional_id: bool
     is_compiled: bool
 
     def run(self, row: ProducePartition, rules: Rules, workspace: Workspace) -> CheckedPartition:
         """It uses nothing that the event loop changes, so it may run in a thread. Raises WorkspaceFullError."""
         records = row.records
         flags = records[_FLAGS_AT] if self.is_compiled and len(records) > HEADER_BYTES else 0
-        if not flags & COMPRESSION_MASK or (flags & TRANSACTIONAL and not self.has_transactional_id):
+        if not flags & COMPRESSION_MASK:
             return self._examined(row, rules, workspace)
         room = workspace.room
         size = unfolded_size(records, flags & COMPRESSION_MASK, rules, self.now_ms, room)
@@ -72,16 +99,17 @@ class RowChecks(NamedTuple):
         return checked
 
     def _examined(self, row: ProducePartition, rules: Rules, workspace: Workspace) -> CheckedPartition:
-        # A row that is not one batch loses its bytes, so that it does not add the partition to a transaction.
-        records = _NO_RECORDS
-        verdict: ApiError | None = None
         try:
             records = sent = only_batch(row.records) if self.is_kafka else row.records
-            records, headers = check_produced(sent, rules, self.now_ms, workspace)
+        except ApiError as error:
+            return refused_early(row, error)
+        verdict: ApiError | None = None
+        try:
+            if self.is_kafka:
+                check_base_offset(sent)
+            records, _ = check_produced(sent, rules, self.now_ms, workspace)
             if records is not sent:
                 workspace.spent_bytes += len(sent) + len(records)  # rebuilt
-            if not self.has_transactional_id:
-                _refuse_transactional(headers)
         except BadRecordsError as error:
             verdict = BadRecordsError(error.code, error.message, error.records)  # without the traceback, as below
         except ApiError as error:
@@ -95,11 +123,3 @@ class RowChecks(NamedTuple):
             records=records,
             verdict=verdict,
         )
-
-
-def _refuse_transactional(headers: list[BatchHeader]) -> None:
-    """Rights are checked on the transactional id. Without it, a user could write into the transaction of another."""
-    for header in headers:
-        if header.attributes & TRANSACTIONAL:
-            text = "a transactional batch needs a transactional id"
-            raise ApiError(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, text)

@@ -19,7 +19,7 @@ from typing import Any, Final
 
 from raftkafka._cores import usable_cores
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.produce.checked_rows import RowChecks, copied
+from raftkafka.broker.produce.checked_rows import RowChecks, copied, refused_whole
 from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.broker.turns import in_slices
 from raftkafka.compiled import COMPILED
@@ -31,6 +31,7 @@ from raftkafka.model.slices import pause, sliced, sliced_rows
 from raftkafka.ports.clock import Clock
 from raftkafka.record import packed
 from raftkafka.record.compression import Workspace, WorkspaceFullError
+from raftkafka.record.framing import has_transactional_batch
 from raftkafka.record.header import COMPRESSION_MASK, LENGTH_OVERHEAD, MAGIC, TRANSACTIONAL
 from raftkafka.record.produced import Rules
 
@@ -87,8 +88,13 @@ class CheckingProduce:
         return None if partition is None or partition.appender.read_only else partition.appender.config
 
     def _checked(self, context: RequestContext, request: Produce) -> Outcome:
-        has_id = request.transactional_id is not None
-        checks = RowChecks(self._clock.now_ms(), context.kafka_version >= 0, has_id, self._is_compiled)
+        if request.transactional_id is None:
+            # Rights are checked on the transactional id. Without it, a user could write into the transaction of another.
+            for row in sliced_rows(request.partitions):
+                if has_transactional_batch(row.records):
+                    text = "a transactional batch needs a transactional id"
+                    return refused_whole(context, request, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, text)
+        checks = RowChecks(self._clock.now_ms(), context.kafka_version >= 0, self._is_compiled)
         workspace = self._on_loop
         rows: list[ProducePartition] = []
         spent_bytes = 0

@@ -42,7 +42,12 @@ _EMPTY_ARRAY: Final = b"\1"
 _UNKNOWN: Final = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 _ATTRIBUTES_AT: Final = 22
 _ZSTD: Final = 4
-_NO_RIGHT: Final = frozenset({ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED})
+_FIRST: Final = (
+    ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+    ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+    ErrorCode.INVALID_PRODUCER_ID_MAPPING,
+)
+"""A missing right, and the errors of a whole request."""
 NOTHING_REFUSED: Final[Mapping[int, ErrorCode]] = MappingProxyType({})
 
 
@@ -67,7 +72,6 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
     transactional_id = given.string()
     acks = given.int16()
     timeout_ms = given.int32()
-    why_not = _NONE if -1 <= acks <= 1 else ErrorCode.INVALID_REQUIRED_ACKS
     topics: list[Asked] = []
     partitions: list[ProducePartition] = []
     for _ in sliced_rows(range(given.count())):
@@ -79,9 +83,7 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
             indexes.append(index)
             records = given.records()
             given.tags()
-            if why_not is not _NONE:
-                refused[index] = why_not
-            elif (
+            if (
                 exists
                 and version < ZSTD_FROM
                 and len(records) > _ATTRIBUTES_AT
@@ -102,7 +104,7 @@ def read(given: Cursor, version: int, names: TopicNames) -> tuple[list[Asked], P
         topics.append(Asked(key, topic_id, indexes, refused or NOTHING_REFUSED, missing))
     given.tags()
     return topics, Produce(
-        acks=acks if why_not is _NONE else 1,
+        acks=acks,
         timeout_ms=max(0, timeout_ms),
         partitions=tuple(partitions),
         transactional_id=transactional_id,
@@ -124,7 +126,7 @@ def write(topics: list[Asked], response: ProduceResponse, version: int, addresse
             rows = found.get((topic.topic_id, index))
             one = None if rows is None else rows.pop() if len(rows) > 1 else rows[0]
             is_stub = topic.missing or index in topic.refused
-            if one is not None and is_stub and one.error_code and one.error_code not in _NO_RIGHT:
+            if one is not None and is_stub and one.error_code and not _precedes(one.error_code, topic):
                 one = None
             if one is not None and one.bad_records is not None and version >= RECORD_ERRORS_FROM:
                 allowance = allowance or Allowance()
@@ -139,6 +141,11 @@ def write(topics: list[Asked], response: ProduceResponse, version: int, addresse
         leaders = {each.current_leader for each in response.partitions} if version >= LEADERS_FROM else set()
         out.append(endpoints(leaders, addresses))
     return b"".join(out)
+
+
+def _precedes(code: ErrorCode, topic: Asked) -> bool:
+    """Whether the broker's answer to a stub goes before the error that `read` has found."""
+    return not topic.missing if code is ErrorCode.UNKNOWN_TOPIC_ID else code in _FIRST
 
 
 def with_errors(frame: bytes, version: int, errors: Mapping[int, tuple[ErrorCode, str | None]]) -> bytes:

@@ -131,7 +131,7 @@ def test_a_compressed_transactional_batch_needs_a_transactional_id(link, codec):
     content[43:57] = bytes(14)  # producer id, epoch and sequence
     content[17:21] = crc32c(content[21:]).to_bytes(4)
     link.send(produce_frame(f"no-id-{codec}", of(b"ordinary", codec), bytes(content)))
-    assert link.produced() == [(0, 0), (ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1)]
+    assert link.produced() == [(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1)] * 2
 
 
 def test_a_producer_without_acknowledgements_may_close_at_once(node, link):

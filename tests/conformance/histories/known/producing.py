@@ -16,20 +16,14 @@ KNOWN: Final = (
         "back-to-back transactions",
         "While a transaction is completing, the broker holds the producer's next "
         "request for up to a second. If the wait times out, the request fails with CONCURRENT_TRANSACTIONS.",
-        "The wait is usually shorter than a client's backoff before a retry.",
+        "Kafka fails the request or not, depending on how fast it writes the markers. KafkaJS does not retry AddOffsetsToTxn "
+        "or EndTxn.",
     ),
     Known(
         "InitProducerId during a transaction",
         "The broker holds the request while it aborts the open transaction. Kafka responds with CONCURRENT_TRANSACTIONS.",
-        "The producer gets the same id and epoch without a retry.",
+        "kafka-go does not retry, and returns that error to the application. Other producers get the same id and epoch sooner.",
         coordinators.init_is_held,
-    ),
-    Known(
-        "repeated batches",
-        "The response to a batch that is already stored has no append time, unless the topic uses `LogAppendTime`. Kafka "
-        "sends the largest timestamp of the batch.",
-        "A client would report that value as the timestamp of every record in the batch.",
-        writes.time_of_duplicate,
     ),
     Known(
         "InitProducerId with a stale epoch",
@@ -55,36 +49,6 @@ KNOWN: Final = (
         diverges=True,
     ),
     Known(
-        "invalid `acks`",
-        "INVALID_REQUIRED_ACKS comes before other errors except a missing permission, and the request adds no partition to a transaction. Kafka checks "
-        "`acks` last.",
-        "No retry of such a request can succeed.",
-        writes.invalid_acks_come_first,
-        diverges=True,
-    ),
-    Known(
-        "invalid batch in a transaction",
-        "An invalid batch may get its own error where Kafka reports a stale epoch or a missing transaction. It may also "
-        "leave its partition out of the transaction.",
-        "No retry of such a batch can succeed.",
-        writes.invalid_batch_before_transaction,
-        diverges=True,
-    ),
-    Known(
-        "two epochs in one Produce request",
-        "An invalid batch, or one for an unknown topic, gets its own error and does not count. Kafka fails the whole "
-        "request with INVALID_PRODUCER_ID_MAPPING.",
-        "Such a batch is refused before its producer is looked at.",
-        writes.mixed_epochs_beside_other_error,
-        diverges=True,
-    ),
-    Known(
-        "zstd before Produce version 7",
-        "The batch fails with UNSUPPORTED_COMPRESSION_TYPE even if the topic has no such partition.",
-        "No retry of such a batch can succeed.",
-        writes.codec_before_partition,
-    ),
-    Known(
         "wrong offset deltas",
         "The records of an uncompressed batch are renumbered. Kafka stores them as they are.",
         "Consumers would see duplicate offsets, or offsets of other batches.",
@@ -93,16 +57,22 @@ KNOWN: Final = (
     Known(
         "header names that are not UTF-8",
         "The name is kept when the broker compresses the batch again. Kafka replaces the invalid bytes.",
-        "Consumers get what the producer sent.",
+        "Kafka changes the record, so consumers do not get what the producer sent.",
         reads.header_name_is_kept,
     ),
     Known(
         "malformed batches",
         "A compressed record with a wrong length, bytes after a compressed stream, and a producer id with epoch -1 are "
-        "refused. Attributes that only a broker may set are cleared. Some malformed batches get another error code "
-        "([design](../design/produce.md#checking-records)).",
-        "Kafka stores some batches that no consumer can read.",
+        "refused. Attributes that only a broker may set are cleared ([design](../design/produce.md#checking-records)).",
+        "Kafka stores batches that some consumers cannot read, or read with wrong timestamps. With epoch -1 it does not "
+        "notice a missing batch.",
         reads.append_time_attribute,
+    ),
+    Known(
+        "damaged batch headers",
+        "A batch with a length too short for its header, or with an unknown version, fails alone with CORRUPT_MESSAGE. "
+        "Kafka fails the whole request, for some lengths with UNKNOWN_SERVER_ERROR.",
+        "librdkafka and franz-go retry neither error, so the records of the valid batches would be lost.",
     ),
     Known(
         "very large compressed batches",
@@ -118,16 +88,10 @@ KNOWN: Final = (
         "A small compressed request could ask for gigabytes of messages.",
     ),
     Known(
-        "transactional batch without a transactional id",
-        "Without an authorizer, only its partition fails with TRANSACTIONAL_ID_AUTHORIZATION_FAILED. Kafka refuses the whole "
-        "request.",
-        "The other batches are valid.",
-    ),
-    Known(
         "sequence numbers after a refused batch",
         "A transactional batch that was invalid, had a wrong epoch or used the other transaction protocol does not affect "
         "which sequence number may come next, and no refused batch affects one outside a transaction. In Kafka they can.",
-        "A refused batch is not in the log, and its producer does not send it again.",
+        "Its producer does not send such a batch again, so Kafka can refuse all its later ones with OUT_OF_ORDER_SEQUENCE_NUMBER.",
         writes.sequence_after_refusal,
         diverges=True,
     ),

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.produce.checks import CheckingProduce
 from raftkafka.broker.transactions import verifying
 from raftkafka.broker.transactions.producing import TransactionalProduce
 from raftkafka.broker.transactions.verifying import ATTEMPTS_MAX
@@ -174,6 +175,46 @@ async def test_batches_that_cannot_open_a_transaction_get_the_logs_answer_unveri
         assert await codes(leader.send(batch, adds=True)) == [code]
     assert await codes(leader.send(row(orders), name=None)) != [E.NONE]
     assert not leader.asked
+
+
+async def test_a_partition_whose_lead_arrives_during_a_verification_asks_for_a_retry(leader, monkeypatch):
+    """Its batch is not verified, and the log's answer to that would fail the transaction."""
+    with monkeypatch.context() as patch:
+        patch.setattr(leader.bills.appender, "leader", None)
+        sent = leader.send(row(leader.orders), row(leader.bills))
+        await asyncio.sleep(0.5)
+    assert await codes(sent) == [E.NONE, E.NOT_LEADER_OR_FOLLOWER]
+    assert await codes(leader.send(row(leader.bills))) == [E.NONE]
+
+
+async def test_a_verification_that_ends_after_the_lead_has_gone_sends_the_producer_away(leader, monkeypatch):
+    leader.verdict = lambda _: E.NOT_COORDINATOR
+    with monkeypatch.context() as patch:
+        sent = leader.send(row(leader.orders))
+        await asyncio.sleep(0.5)
+        patch.setattr(leader.orders.appender, "leader", None)
+        assert await codes(sent) == [E.NOT_LEADER_OR_FOLLOWER]
+
+
+async def test_acks_are_checked_after_the_partition_and_the_transaction(leader):
+    leader.verdict = lambda topics: E.INVALID_TXN_STATE if "orders" in topics else E.NONE
+    missing = row(leader.orders.topic_partition._replace(partition=9))
+    told = await codes(leader.send(row(leader.orders), row(leader.bills), missing, acks=2))
+    assert (told, leader.ends()) == ([E.TRANSACTION_ABORTABLE, E.INVALID_REQUIRED_ACKS, E.UNKNOWN_TOPIC_ID], (0, 0))
+
+
+@pytest.mark.parametrize("before", [0, 1])
+async def test_a_transactional_batch_without_an_id_refuses_the_request_and_joins_no_transaction(leader, before):
+    world, orders = leader.world, leader.orders
+    await leader.send(row(orders))
+    plain = row(leader.bills, producer=(8, 0), attributes=0)
+    foreign = row(orders, 1)
+    foreign = replace(foreign, records=memoryview(bytearray(plain.records) * before + foreign.records))
+    appends = CheckingProduce(leader.appends, replicas=world.replicas, clock=world.clock)
+    context, code = RequestContext(listener="PLAINTEXT", client_address="test"), E.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+    request = Produce(acks=1, timeout_ms=1, partitions=(plain, foreign))
+    assert await codes(appends(context, request)) == [code] * 2
+    assert (appends(context, replace(request, acks=0)), context.unanswered, leader.ends()) == (None, code, (1, 0))
 
 
 async def test_only_transactional_batches_of_different_producers_spoil_a_request(leader):

@@ -73,16 +73,24 @@ def test_records_are_views_of_what_came():
     assert b"X" + SENT[1:] in bytes(data)
 
 
-def test_acks_that_do_not_exist_are_answered_for_each_partition():
-    server, incoming = received(asked_to_produce(9, acks=5))
-    assert [bytes(each.records) for each in incoming.request.partitions] == [SENT[:23]] * 2
-    codes = ErrorCode.CORRUPT_MESSAGE, ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    rows = [
-        ProducePartitionResponse(topic_id=each.topic_id, partition=3, error_code=code)
-        for each, code in zip(incoming.request.partitions, codes, strict=True)
-    ]
-    told = answered(server, incoming, ProduceResponse(partitions=tuple(rows)))
-    assert [each.partition_responses[0].error_code for each in told.responses] == [21, 29]
+def test_acks_that_do_not_exist_reach_the_broker_which_checks_them_last():
+    _, incoming = received(asked_to_produce(9, acks=5))
+    assert (incoming.request.acks, bytes(incoming.request.partitions[0].records)) == (5, SENT)
+
+
+@pytest.mark.parametrize(
+    ("code", "expected"),
+    [
+        (ErrorCode.INVALID_RECORD, [76, 3]),
+        (ErrorCode.UNKNOWN_TOPIC_ID, [3, 3]),
+        (ErrorCode.TOPIC_AUTHORIZATION_FAILED, [29, 29]),
+        (ErrorCode.INVALID_PRODUCER_ID_MAPPING, [49, 49]),
+    ],
+)
+def test_some_refusals_of_the_broker_precede_those_of_a_codec_and_of_a_missing_topic(code, expected):
+    server, incoming = received(asked_to_produce(6, records=SENT[:22] + b"\4" + SENT[23:]))
+    told = answered(server, incoming, incoming.request.refusal(code))
+    assert [each.partition_responses[0].error_code for each in told.responses] == expected
 
 
 def test_zstd_is_for_clients_that_can_read_it():
