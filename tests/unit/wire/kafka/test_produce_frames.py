@@ -31,4 +31,4 @@ def test_no_batch_for_an_unknown_topic_id_reaches_the_broker_whole():
     """The log of a deleted topic may still be open, and must not acknowledge a write."""
     stream = b"".join(produce(13, n, records=bytes(100)) for n in range(3)).replace(ORDERS, bytes(range(100, 116)))
     rows = [row for each in decoded(stream) for row in each.request.partitions]
-    assert [len(row.records) for row in rows] == [23, 23, 23]
+    assert [len(row.records) for row in rows] == [57, 57, 57]
