@@ -20,9 +20,11 @@ from raftkafka.client import Admin, AlterableConfig, ConfigResource, ResourceTyp
 from tests.conformance.cases import cases
 from tests.conformance.workers import CLIENTS, FRANZ_GO, JAVA, Place, WorkLedger
 from tests.support.clusters import Cluster
+from tests.support.faults.damaged_files import flip_bit
 from tests.support.groups.group_members import Members, Program
 from tests.support.kafka_clients import PATIENCE_S, Client
 from tests.support.nodes.fixtures import ClusterFactory
+from tests.support.protocol.raw_consumer import RawConsumer
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.timeout(400)
@@ -162,6 +164,26 @@ async def test_no_record_is_lost_or_revived_while_nodes_and_workers_are_killed(n
         for group in groups:
             await groups[at].answers(programs[at], "offsets", no_lag, group=group.name)
             _judge(group, written, await asyncio.to_thread(lambda g=group: list(_letters(cluster, g.name))))
+
+
+@for_clients(*CLIENTS, in_ci=[JAVA.name])
+async def test_a_worker_follows_the_leadership_away_from_a_damaged_replica(client, new_cluster, tmp_path):
+    """The node stays in the cluster, and the worker still has a record to acknowledge there."""
+    cluster = new_cluster(3, {**SETTINGS, "default.replication.factor": "3"})
+    async with scene_of(cluster, tmp_path, 1) as scene:
+        group, topic = await scene.group(client), await cluster.wait_isr_full(TOPIC)
+        await scene.write("accept")
+        group.start("a", work_ms=3_000)
+        await group.until_ledger(lambda ledger: ledger.given_to("a"), "the worker has the record")
+        leader = topic.partitions[0].leader_id
+        [segment] = cluster.partition_dir(leader, TOPIC).glob("*.log")
+        flip_bit(segment, segment.stat().st_size - 5)
+        port = cluster.place(leader).ports.client
+        with contextlib.closing(RawConsumer(port, is_native=False, authority=None)) as reader:
+            reader.fetch(topic)
+        await cluster.logged(leader, f"{TOPIC}-0 goes offline")
+        await scene.write("accept")
+        await group.confirms(0, 1)
 
 
 async def _group_with_dead_letters(scene: Scene, client: Client) -> Group:

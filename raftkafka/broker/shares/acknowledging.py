@@ -43,6 +43,22 @@ def verdict_of(outcome: ErrorCode) -> Verdict:
     return outcome, "The partition has a new leader, or the group's offsets were reset."
 
 
+def _share_of(table: ShareTable, session: Session, key: TopicIdPartition) -> SharePartition:
+    """Raises ApiError, but never KAFKA_STORAGE_ERROR: Java and franz-go would repeat the acknowledgement without end."""
+    share = session.holds.get(key)
+    if share is not None and share.stored.is_open():
+        return share
+    try:
+        share = table.find(session.group_id, table.led(key))
+    except ApiError as error:
+        if error.code is not ErrorCode.KAFKA_STORAGE_ERROR:
+            raise
+        raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The replica is offline, so its locks have ended.") from None
+    if share is None:
+        raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The group does not read this partition here.")
+    return share
+
+
 class Acknowledging:
     """`verdicts` has every partition of the request. Those of `unstored` are not final yet."""
 
@@ -75,11 +91,7 @@ class Acknowledging:
                 check_form(batches, may_renew=may_renew, is_native=context.is_native)
                 is_stored = not only_start(batches)
                 check_right(context, image, key)
-                share = session.holds.get(key)
-                if share is None or not share.stored.is_open():
-                    share = table.find(session.group_id, table.led(key))
-                if share is None:
-                    raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The group does not read this partition here.")
+                share = _share_of(table, session, key)
                 if (deliveries := share.stored.deliveries) is None:
                     raise ApiError(ErrorCode.INVALID_RECORD_STATE, "The member holds no record of this partition.")
                 ended += deliveries.acknowledge(session.member_id, batches, share.settings, table.context.now_s())

@@ -25,7 +25,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_EPOCH, GroupId, TopicId, TopicIdPartition
+from raftkafka.model.ids import NO_EPOCH, NO_NODE, GroupId, NodeId, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 
@@ -38,6 +38,7 @@ class ShareTable:
     def __init__(
         self,
         *,
+        node_id: NodeId,
         store: MetadataStore,
         replicas: ReplicaTable,
         groups: GroupCoordinator,
@@ -45,6 +46,7 @@ class ShareTable:
         dead_letters: DeadLetters,
         clock: Clock,
     ) -> None:
+        self._node_id = node_id
         self._store = store
         self._replicas = replicas
         self._by_name: dict[str, SharePartition] = {}
@@ -69,9 +71,12 @@ class ShareTable:
         image = self._store.image
         if key.topic_id not in image.topics:
             raise ApiError(ErrorCode.UNKNOWN_TOPIC_ID, "The topic does not exist.")
-        if image.partition(key) is None:
+        if (state := image.partition(key)) is None:
             raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist.")
         partition = self._replicas.require(*key)
+        if partition.offline is not None and state.leader not in (NO_NODE, self._node_id):
+            # After KAFKA_STORAGE_ERROR, Java's share consumer keeps fetching here, whatever its metadata says.
+            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "The replica is offline, and another broker leads.")
         partition.check_leader(NO_EPOCH)
         return partition
 
