@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import re
+from bisect import bisect_left
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from operator import itemgetter
 from typing import Final
 
 from raftkafka.model.api.share_fetch import TYPES_MAX, AcknowledgementBatch, AcknowledgeType
@@ -20,6 +23,9 @@ _START: Final = bytes([AcknowledgeType.START])
 _NATIVE: Final = _START + bytes([AcknowledgeType.RETURN])
 _FAR: Final = 16
 """Passing the spans of this many offsets costs about as much as a search."""
+
+Run = tuple[int, int, AcknowledgeType]
+"""The first offset, the last offset and their type."""
 
 
 def check_form(batches: Sequence[AcknowledgementBatch], *, may_renew: bool, is_native: bool = False) -> None:
@@ -53,13 +59,13 @@ def only_start(batches: Sequence[AcknowledgementBatch]) -> bool:
 
 def held_runs(
     spans: Spans, delivered: range, member_id: MemberId, batches: Sequence[AcknowledgementBatch]
-) -> list[tuple[int, int, AcknowledgeType]]:
+) -> list[Run]:
     """The runs of all batches, if the member holds each of their records from the start of `delivered` on.
 
     Raises:
         ApiError: INVALID_RECORD_STATE, INVALID_REQUEST.
     """
-    found: list[tuple[int, int, AcknowledgeType]] = []
+    found: list[Run] = []
     start, previous, held_to = delivered.start, -1, -1
     ahead: Iterator[Span] | None = None
     for batch in batches:
@@ -87,13 +93,57 @@ def held_runs(
     return found
 
 
-def runs(batch: AcknowledgementBatch, start: int) -> list[tuple[int, int, AcknowledgeType]]:
-    """The first offset, last offset and type of each run from `start` on. The batch has passed `check_form`."""
+def runs(batch: AcknowledgementBatch, start: int) -> list[Run]:
+    """The batch's runs from `start` on. The batch has passed `check_form`."""
     first, types = batch.first_offset, batch.acknowledge_types
     if len(types) == 1:
         return [(first if first > start else start, batch.last_offset, _TYPES[types[0]])]  # noqa: FURB136 - `max` is slow
     bounds = [run.span() for run in _RUN.finditer(types, max(0, start - first))]
     return [(first + begin, first + end - 1, _TYPES[types[begin]]) for begin, end in bounds]
+
+
+def ending_runs(batches: Sequence[AcknowledgementBatch], start: int) -> list[Run]:
+    """The runs from `start` on that end a delivery in Kafka's protocol."""
+    found = [run for batch in batches if batch.last_offset >= start for run in runs(batch, start)]
+    return [run for run in dict.fromkeys(found) if run[2] in _PLAIN]
+
+
+def without_repeats(batches: Sequence[AcknowledgementBatch], done: Sequence[Run]) -> list[AcknowledgementBatch]:
+    """Omit the offsets that have the same type in `done`."""
+    left = []
+    for batch in batches:
+        at = bisect_left(done, batch.first_offset, key=itemgetter(1))
+        if at == len(done) or done[at][0] > batch.last_offset:
+            left.append(batch)
+            continue
+        for run in runs(batch, batch.first_offset):
+            types = bytes([run[2]])
+            left += [
+                replace(batch, first_offset=first, last_offset=last, acknowledge_types=types)
+                for first, last in _uncovered(run, done)
+            ]
+    return left
+
+
+def without_redelivered(done: Sequence[Run], delivered: Sequence[tuple[int, int]]) -> list[Run]:
+    """Omit the released records in these ranges. A further release of them ends the new delivery."""
+    released = sorted([(first, last, AcknowledgeType.RELEASE) for first, last in delivered])
+    return [(first, last, run[2]) for run in done for first, last in _uncovered(run, released)]
+
+
+def _uncovered(run: Run, others: Sequence[Run]) -> Iterator[tuple[int, int]]:
+    """The ranges of `run` that none of the ascending `others` covers with the same type."""
+    first, last, kind = run
+    at = bisect_left(others, first, key=itemgetter(1))
+    while at < len(others) and others[at][0] <= last:
+        other_first, other_last, other_kind = others[at]
+        if other_kind == kind:
+            if first < other_first:
+                yield first, other_first - 1
+            first = other_last + 1
+        at += 1
+    if first <= last:
+        yield first, last
 
 
 def _not_held(offset: int) -> ApiError:

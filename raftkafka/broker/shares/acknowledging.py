@@ -2,6 +2,9 @@
 
 Layer 3. Invariant (S3): success is reported only for what the coordinator has committed. That includes an
 acknowledgement that changes nothing here, because an earlier one may not be stored yet. A start is not stored.
+
+Kafka undoes an acknowledgement that it cannot store, so Java and franz-go send it again. Here it stays applied, and the
+repetition only waits for the next write.
 """
 
 from __future__ import annotations
@@ -19,7 +22,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import sliced_rows
-from raftkafka.share.acknowledgements import check_form, only_start
+from raftkafka.share.acknowledgements import check_form, ending_runs, only_start, without_repeats
 
 Verdict = tuple[ErrorCode, str | None]
 FINE: Final[Verdict] = (ErrorCode.NONE, None)
@@ -53,7 +56,9 @@ def _share_of(table: ShareTable, session: Session, key: TopicIdPartition) -> Sha
     except ApiError as error:
         if error.code is not ErrorCode.KAFKA_STORAGE_ERROR:
             raise
-        raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The replica is offline, so its locks have ended.") from None
+        raise ApiError(
+            ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The replica is offline, so its locks have ended."
+        ) from None
     if share is None:
         raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The group does not read this partition here.")
     return share
@@ -62,7 +67,7 @@ def _share_of(table: ShareTable, session: Session, key: TopicIdPartition) -> Sha
 class Acknowledging:
     """`verdicts` has every partition of the request. Those of `unstored` are not final yet."""
 
-    __slots__ = ("unstored", "verdicts")
+    __slots__ = ("_applied", "_session", "unstored", "verdicts")
 
     def __init__(
         self,
@@ -77,6 +82,9 @@ class Acknowledging:
         """May pause between two partitions."""
         self.verdicts: dict[TopicIdPartition, Verdict] = {}
         self.unstored: list[SharePartition] = []
+        self._session = session
+        self._applied: dict[SharePartition, tuple[list[AcknowledgementBatch], int]] = {}
+        """The batches of each of `unstored`, and the start offset before them."""
         merged: dict[TopicIdPartition, list[AcknowledgementBatch]] = {}
         for row in sliced_rows(rows):
             merged.setdefault(TopicIdPartition(row.topic_id, row.partition), []).extend(row.acknowledgements)
@@ -94,12 +102,16 @@ class Acknowledging:
                 share = _share_of(table, session, key)
                 if (deliveries := share.stored.deliveries) is None:
                     raise ApiError(ErrorCode.INVALID_RECORD_STATE, "The member holds no record of this partition.")
-                ended += deliveries.acknowledge(session.member_id, batches, share.settings, table.context.now_s())
+                start, new = deliveries.start_offset, batches
+                if (earlier := session.unconfirmed.get(key)) is not None and earlier[0] is share:
+                    new = without_repeats(batches, earlier[1])
+                ended += deliveries.acknowledge(session.member_id, new, share.settings, table.context.now_s())
             except ApiError as error:
                 self.verdicts[key] = error.code, error.message
                 continue
             if is_stored:
                 self.unstored.append(share)
+                self._applied[share] = batches, start
                 share.changed()
         if ended:
             now_s = table.context.loop_time()
@@ -110,5 +122,8 @@ class Acknowledging:
 
     def settle(self, outcomes: Mapping[SharePartition, ErrorCode]) -> None:
         for share in self.unstored:
-            self.verdicts[share.partition.topic_partition] = verdict_of(outcomes.get(share, NOT_STORED))
+            key, outcome = share.partition.topic_partition, outcomes.get(share, NOT_STORED)
+            self.verdicts[key] = verdict_of(outcome)
+            if outcome is NOT_STORED and (ending := ending_runs(*self._applied[share])):
+                self._session.unconfirmed[key] = share, ending
         self.unstored = []

@@ -359,7 +359,8 @@ class ShareFetching:
     def _response(self) -> ShareFetchResponse:
         reader, verdicts, image = self._reader, self._acknowledged.verdicts, self._store.image
         taken, reader.taken = {each.share.partition.topic_partition: each for each in reader.taken}, []
-        for each in sliced_rows(list(taken.values())):
+        for key, each in sliced_rows(list(taken.items())):
+            self._session.note_delivery(key, each.delivery)
             each.share.restart_locks(each.delivery, self._lock_ms / 1000)
         rows = [
             response_row(image, key, taken.get(key), self._errors.get(key, FINE), verdicts.get(key, FINE))

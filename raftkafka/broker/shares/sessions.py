@@ -18,6 +18,8 @@ from raftkafka.model.encoding.fields import INT32_MAX
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import GroupId, MemberId, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced, sliced_rows
+from raftkafka.share.acknowledgements import Run, without_redelivered
+from raftkafka.share.delivery import Delivery
 
 IDLE_S: Final = 3_600.0
 """A session without a request for this long is closed. It is the longest lock that Kafka allows."""
@@ -101,6 +103,8 @@ class Session:
         self.unopened: dict[Row, None] = {}
         """The due rows that are known not to be open."""
         self.holds: dict[TopicIdPartition, SharePartition] = {}
+        self.unconfirmed: dict[TopicIdPartition, tuple[SharePartition, list[Run]]] = {}
+        """For each partition, the last acknowledgements that were applied but not stored in time. Clients repeat them."""
         self.fetch: Fetching | None = None
         self.tour: Tour | None = None
         self.ended_for: dict[NodeId, tuple[int, int]] = {}
@@ -152,6 +156,12 @@ class Session:
                     del self.due[row]
                     share.sleep(row)
         return None
+
+    def note_delivery(self, key: TopicIdPartition, delivery: Delivery) -> None:
+        """The records leave for the member now."""
+        if (earlier := self.unconfirmed.get(key)) is not None:
+            ranges = [(each.first, each.last) for each in delivery.acquired]
+            self.unconfirmed[key] = earlier[0], without_redelivered(earlier[1], ranges)
 
     def holds_suspect(self) -> bool:
         if self.suspect is not None:

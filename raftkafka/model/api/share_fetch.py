@@ -186,7 +186,7 @@ class ShareAcknowledge(Request["ShareAcknowledgeResponse"]):
 @frozen
 class ShareAcknowledgePartitionResponse:
     """INVALID_RECORD_STATE: the member does not hold one of the records. After COORDINATOR_NOT_AVAILABLE or
-    NOT_LEADER_OR_FOLLOWER, the acknowledgements may or may not count.
+    NOT_LEADER_OR_FOLLOWER, the acknowledgements may or may not count. After the former, the session may repeat them.
     """
 
     topic_id: TopicId

@@ -41,7 +41,13 @@ def build_shares(
     )
     link = StateLink(node_id=node_id, store=store, groups=groups, peers=raft.peers)
     table = ShareTable(
-        node_id=node_id, store=store, replicas=replicas, groups=groups, link=link, dead_letters=dead_letters, clock=given.clock
+        node_id=node_id,
+        store=store,
+        replicas=replicas,
+        groups=groups,
+        link=link,
+        dead_letters=dead_letters,
+        clock=given.clock,
     )
     descriptions = ShareDescriptions(node_id=node_id, store=store, peers=raft.peers, table=table)
     sessions = Sessions(table.context.loop_time)

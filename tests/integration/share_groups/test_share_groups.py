@@ -9,6 +9,7 @@ from random import Random
 
 import pytest
 
+from raftkafka.broker.handlers import share_fetch
 from raftkafka.client import (
     Admin,
     AlterableConfig,
@@ -85,6 +86,19 @@ async def test_records_return_when_a_lock_a_session_or_a_connection_ends(queue):
     assert await a.ack((1, 1, RENEW), is_renew_ack=True) is E.NONE
     queue.advance(20)
     assert [at for first, last, _ in await a.fetch() for at in range(first, last + 1)] == [0, 2]
+
+
+async def test_an_acknowledgement_is_repeated_once_the_coordinator_writes_again(queue, monkeypatch):
+    await queue.put(numbered(3))
+    a = await queue.worker("a", EARLIEST)
+    await a.fetch()
+    with monkeypatch.context() as patched:
+        patched.setattr(share_fetch, "REQUEST_TIMEOUT_S", 0.01)
+        patched.setattr(queue.parts.groups.serving("g").parts.journal, "refusal", E.COORDINATOR_NOT_AVAILABLE)
+        assert await a.ack((1, 2, ACCEPT, RELEASE)) is E.COORDINATOR_NOT_AVAILABLE
+    assert await a.ack((1, 2, ACCEPT, RELEASE)) is E.NONE
+    assert await a.fetch() == [(2, 2, 2)]
+    assert await a.fetch((2, 2, RELEASE)) == [(2, 2, 3)]
 
 
 async def test_a_later_request_ends_the_wait_and_a_wrong_epoch_changes_nothing(queue):

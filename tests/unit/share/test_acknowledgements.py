@@ -4,7 +4,14 @@ import pytest
 
 from raftkafka.model.api.share_fetch import TYPES_MAX, AcknowledgementBatch
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.share.acknowledgements import check_form, only_start, runs
+from raftkafka.share.acknowledgements import (
+    check_form,
+    ending_runs,
+    only_start,
+    runs,
+    without_redelivered,
+    without_repeats,
+)
 from tests.unit.share.delivery_queue import ACCEPT, REJECT, RELEASE, RENEW, RETURN, START, Queue
 
 
@@ -60,3 +67,17 @@ def test_only_accepted_released_and_rejected_records_count_as_work():
         queue.fetch("m", 3)
         finished = queue.deliveries.acknowledge("m", [batch(0, 2, kind)], queue.settings, queue.now)
         assert finished == (3 if kind in (ACCEPT, RELEASE, REJECT) else 0), kind
+
+
+def test_a_repetition_loses_only_the_offsets_that_had_the_same_type():
+    applied = ending_runs([batch(0, 1, ACCEPT), batch(2, 7, ACCEPT, ACCEPT, RENEW, RELEASE, ACCEPT, START)], 3)
+    assert applied == [(3, 3, ACCEPT), (5, 5, RELEASE), (6, 6, ACCEPT)]
+    left = without_repeats([batch(0, 0, REJECT), batch(2, 7, ACCEPT), batch(8, 9, ACCEPT, REJECT)], applied)
+    ranges = [(0, 0, REJECT), (2, 2, ACCEPT), (4, 5, ACCEPT), (7, 7, ACCEPT), (8, 9, ACCEPT, REJECT)]
+    assert left == [batch(*each) for each in ranges]
+    assert without_repeats([batch(5, 6, RELEASE, ACCEPT)], applied) == []
+
+
+def test_the_release_of_a_record_that_was_delivered_again_is_no_repetition():
+    done = [(0, 0, ACCEPT), (1, 6, RELEASE)]
+    assert without_redelivered(done, [(5, 9), (2, 3)]) == [(0, 0, ACCEPT), (1, 1, RELEASE), (4, 4, RELEASE)]

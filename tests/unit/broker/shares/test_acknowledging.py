@@ -10,9 +10,9 @@ from raftkafka.broker.shares.sessions import Session
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.shares.syncing import NOT_STORED
 from raftkafka.model.api.share_fetch import SharePartitionRow
-from raftkafka.model.errors import ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode
 from tests.unit.broker.shares.queues import acknowledgement, loaded, started
-from tests.unit.share.delivery_queue import ACCEPT, START
+from tests.unit.share.delivery_queue import ACCEPT, REJECT, RELEASE, START
 
 
 def context_of(*, may_read=True, is_native=True):
@@ -20,10 +20,10 @@ def context_of(*, may_read=True, is_native=True):
     return SimpleNamespace(is_native=is_native, why_not_read=lambda *_: code)
 
 
-def acknowledge(queue, *rows, session=None, exists=True, is_found=True, **client):
+def acknowledge(queue, *rows, session=None, exists=True, is_found=True, led=None, **client):
     """Each row is a list of the partition's batches."""
     found = queue.share if is_found else None
-    table = SimpleNamespace(context=queue.context, led=lambda _: queue.replica, find=lambda *_: found)
+    table = SimpleNamespace(context=queue.context, led=led or (lambda _: queue.replica), find=lambda *_: found)
     image = SimpleNamespace(topics={queue.key.topic_id: SimpleNamespace(name="orders")} if exists else {})
     rows = [SharePartitionRow(**queue.key._asdict(), acknowledgements=tuple(each)) for each in rows]
     return Acknowledging(table, image, context_of(**client), session or Session("g", "m"), rows, may_renew=False)
@@ -55,6 +55,45 @@ async def test_a_repeated_acknowledgement_also_fails_unless_the_state_is_stored(
         done.settle({} if outcome is NOT_STORED else {queue.share: outcome})
         code, message = done.verdicts[queue.key]
         assert (code, reason in message) == (outcome, True)
+
+
+@pytest.fixture
+def timed_out(queue):
+    """A session whose acceptance of offset 1 was not stored in time. Offset 0 keeps the start offset below it."""
+    session = Session("g", "m")
+    acknowledge(queue, [acknowledgement(ACCEPT, first=1)], session=session).settle({})
+    return session
+
+
+async def test_an_acknowledgement_that_has_timed_out_can_be_repeated_beside_new_ones(queue, timed_out):
+    for _ in range(2):
+        done = acknowledge(queue, [acknowledgement(ACCEPT, RELEASE, first=1)], session=timed_out)
+        assert (done.verdicts, done.unstored) == ({queue.key: FINE}, [queue.share])
+        done.settle({})
+        assert done.verdicts[queue.key][0] is NOT_STORED
+    assert queue.context.outcomes == {"accepted": 1, "released": 1}
+
+
+async def test_only_the_same_acknowledgement_of_the_same_session_is_a_repetition(queue, timed_out):
+    for kind, session in (REJECT, timed_out), (ACCEPT, Session("g", "m")):
+        done = acknowledge(queue, [acknowledgement(kind, first=1)], session=session)
+        assert done.verdicts[queue.key][0] is ErrorCode.INVALID_RECORD_STATE
+
+
+async def test_a_repetition_fails_if_the_state_was_loaded_again_without_it(queue, timed_out):
+    queue.share.stored.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    queue.share = SharePartition("g", queue.replica, queue.context)
+    await queue.share.stored.synced()
+    done = acknowledge(queue, [acknowledgement(ACCEPT, first=1)], session=timed_out)
+    assert done.verdicts[queue.key][0] in (ErrorCode.INVALID_RECORD_STATE, ErrorCode.INVALID_REQUEST)
+
+
+async def test_an_acknowledgement_to_an_offline_replica_gets_an_error_that_clients_do_not_retry(queue):
+    def offline(_):
+        raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR)
+
+    done = acknowledge(queue, [acknowledgement(ACCEPT)], led=offline)
+    assert done.verdicts[queue.key][0] is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 
 
 async def test_a_start_or_an_empty_row_waits_for_no_write(queue):
