@@ -38,7 +38,7 @@ def check_form(batches: Sequence[AcknowledgementBatch], *, may_renew: bool, is_n
     previous, known = -1, _PLAIN + (_RENEW if may_renew else b"") + (_NATIVE if is_native else b"")
     for batch in sliced_rows(batches):
         first, last, types = batch.first_offset, batch.last_offset, batch.acknowledge_types
-        # As in Kafka, an overlap of one offset fails later, as a record in the wrong state.
+        # As in Kafka, an overlap of one offset fails later, unless the earlier range renews its lock.
         if first > last or first < previous:
             raise ApiError(ErrorCode.INVALID_REQUEST, "The acknowledged ranges must ascend, and must not overlap.")
         if len(types) > TYPES_MAX:
@@ -55,6 +55,16 @@ def check_form(batches: Sequence[AcknowledgementBatch], *, may_renew: bool, is_n
 def only_start(batches: Sequence[AcknowledgementBatch]) -> bool:
     """Whether the batches do nothing but announce starts. May pause."""
     return not any(batch.acknowledge_types.strip(_START) for batch in sliced_rows(batches))
+
+
+def has_renewal(batches: Sequence[AcknowledgementBatch], start: int) -> bool:
+    """Whether the batches renew a lock from `start` on."""
+    return any(
+        kind is AcknowledgeType.RENEW
+        for batch in batches
+        if batch.last_offset >= start and _RENEW in batch.acknowledge_types
+        for _, _, kind in runs(batch, start)
+    )
 
 
 def held_runs(
@@ -75,7 +85,11 @@ def held_runs(
         if last >= delivered.stop and spans:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"Offset {last} has not been delivered.")
         if offset <= previous:
-            raise _not_held(offset)
+            first, _, kind = found.pop()
+            if kind is not AcknowledgeType.RENEW:
+                raise _not_held(offset)
+            # The member still holds a renewed record, so the later range may have it too.
+            found += [(first, offset - 1, kind)] if first < offset else []
         if ahead is None or offset > held_to + _FAR:
             ahead = spans.touching(offset, delivered.stop)
         while held_to < last:

@@ -18,7 +18,7 @@ from raftkafka.model.backup import UNUSED_OFFSETS_MIN
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import MemberId
 from raftkafka.settings.values import ShareGroupSettings
-from raftkafka.share.acknowledgements import held_runs
+from raftkafka.share.acknowledgements import has_renewal, held_runs
 from raftkafka.share.delivery import Delivery, allowed_together, caution_of
 from raftkafka.share.losses import Loss, Losses, Lost
 from raftkafka.share.spans import Span, Spans, State
@@ -190,7 +190,7 @@ class Deliveries:
         finished: list[Span] = []
         renewed_s = now_s + settings.record_lock_duration_ms / 1000
         runs = held_runs(self.spans, range(self.start_offset, self.next_offset), member_id, batches)
-        if not settings.renew_acknowledge_enable and any(kind is _RENEW for _, _, kind in runs):
+        if not settings.renew_acknowledge_enable and has_renewal(batches, self.start_offset):
             raise ApiError(ErrorCode.INVALID_RECORD_STATE, "share.renew.acknowledge.enable is false for this group.")
         for span, kind in self.spans.cut_all(runs):
             if kind is _RENEW:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from asyncio.tasks import sleep
+from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -12,7 +14,7 @@ from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.responses.pending import Pending
-from raftkafka.broker.shares.acknowledging import Acknowledging
+from raftkafka.broker.shares.acknowledging import Acknowledging, check_right
 from raftkafka.broker.shares.calls import tours
 from raftkafka.broker.shares.fetching import ShareFetching
 from raftkafka.broker.shares.responses import leader_hint
@@ -67,13 +69,18 @@ class ShareFetchHandler:
             # As in Kafka, because clients ask again at once.
             return Pending.of(sleep(min(WAIT_MAX_S, request.max_wait_ms / 1000), refusal), is_pure=True)
         acknowledged = self._acknowledge(context, request, session)
+        mode = request.acquire_mode
+        if not (is_mode_known := _is_known(mode, context)):
+            request = replace(request, acquire_mode=RECORD_LIMIT, max_records=0)
         if not session.is_closed:
             session.reserves = request.acquire_mode >= RESERVE
             session.tour = self._shares.calls if tours(context.software[0], request.acquire_mode) else None
             for key in sliced_rows(list(acknowledged.verdicts)):
-                session.add(key)
+                session.add(key, has_topic=key.topic_id in self._store.image.topics)
             for each in sliced_rows(request.forgotten):
                 session.remove(TopicIdPartition(each.topic_id, each.partition))
+        if not (is_mode_known or session.is_closed or request.is_renew_ack) and self._reads_any(context, session):
+            return Pending.of(_refuse_mode(mode, acknowledged))
         fetching = ShareFetching(
             self._table,
             self._store,
@@ -86,6 +93,15 @@ class ShareFetchHandler:
         )
         return fetching.start()
 
+    def _reads_any(self, context: RequestContext, session: Session) -> bool:
+        """Whether the session has a partition that exists, and that the client may read. May pause."""
+        for key in sliced_rows(list(session.rows)):
+            with suppress(ApiError):
+                check_right(context, self._store.image, key)
+                if self._store.image.partition(key) is not None:
+                    return True
+        return False
+
     def _takes_suspects(self, session: Session, asked_at_ms: int) -> bool:
         if session.reserves or session.tour is not None:
             return True
@@ -94,7 +110,7 @@ class ShareFetchHandler:
         return has_turn(brokers.index(self._node_id), len(brokers), asked_at_ms)
 
     def _session_of(self, context: RequestContext, request: ShareFetch) -> Session:
-        if not BATCH_OPTIMIZED <= request.acquire_mode <= (RESERVE_AND_EXPLAIN if context.is_native else RECORD_LIMIT):
+        if context.is_native and not _is_known(request.acquire_mode, context):
             raise ApiError(_INVALID, f"There is no acquire mode {request.acquire_mode}.")
         if request.is_renew_ack and any(
             (request.max_wait_ms, request.min_bytes, request.max_bytes, request.max_records)
@@ -170,6 +186,17 @@ class ShareFetchHandler:
     ) -> DescribeSharePartitionsResponse:
         check_supported(self._store.image)
         return await self._shares.descriptions.describe(request)
+
+
+def _is_known(acquire_mode: int, context: RequestContext) -> bool:
+    return BATCH_OPTIMIZED <= acquire_mode <= (RESERVE_AND_EXPLAIN if context.is_native else RECORD_LIMIT)
+
+
+async def _refuse_mode(acquire_mode: int, acknowledged: Acknowledging) -> ShareFetchResponse:
+    """Kafka notices an unknown mode only when it begins to read. The session and the acknowledgements count by then."""
+    await synced(acknowledged.unstored, REQUEST_TIMEOUT_S)
+    message = f"There is no acquire mode {acquire_mode}."
+    return ShareFetchResponse(error_code=ErrorCode.UNKNOWN_SERVER_ERROR, error_message=message)
 
 
 def routes(services: Services) -> Routes:

@@ -290,6 +290,9 @@ class ShareFetching:
             if row.share is not None:
                 row.share.partition.take_offline(error)
             error = ApiError(ErrorCode.KAFKA_STORAGE_ERROR, "The partition's log cannot be read.")
+        elif error.code is ErrorCode.UNKNOWN_TOPIC_ID and row.had_topic:
+            # As in Kafka. franz-go passes a repeated UNKNOWN_TOPIC_ID to its application.
+            error = ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The topic was deleted.")
         self._errors[row.key] = error.code, error.message
         self._has_new_error = self._has_new_error or row.error is not error.code
         row.error = error.code

@@ -50,13 +50,16 @@ class Tour(Protocol):
 
 
 class Row:
-    """One partition of a session. `share` is None until a fetch has opened it. `error` is the last one that was sent."""
+    """One partition of a session. `share` is None until a fetch has opened it. `error` is the last one that was sent.
+    `had_topic`: the topic existed when the partition was added.
+    """
 
-    __slots__ = ("error", "key", "session", "share")
+    __slots__ = ("error", "had_topic", "key", "session", "share")
 
-    def __init__(self, session: Session, key: TopicIdPartition) -> None:
+    def __init__(self, session: Session, key: TopicIdPartition, *, had_topic: bool) -> None:
         self.session = session
         self.key = key
+        self.had_topic = had_topic
         self.share: SharePartition | None = None
         self.error = ErrorCode.NONE
 
@@ -117,11 +120,11 @@ class Session:
         self.on_close: dict[object, Callable[[], None]] = {}
         """That of the connection which has opened it."""
 
-    def add(self, key: TopicIdPartition) -> None:
+    def add(self, key: TopicIdPartition, *, has_topic: bool) -> None:
         """A partition that the request names is looked at even without news, so that a lost right is reported."""
         row = self.rows.get(key)
         if row is None and len(self.rows) < ROWS_MAX:
-            row = self.rows[key] = Row(self, key)
+            row = self.rows[key] = Row(self, key, had_topic=has_topic)
         if row is not None:
             if row.share is not None:
                 row.share.forget(row)

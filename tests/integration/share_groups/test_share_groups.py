@@ -101,6 +101,16 @@ async def test_an_acknowledgement_is_repeated_once_the_coordinator_writes_again(
     assert await a.fetch((2, 2, RELEASE)) == [(2, 2, 3)]
 
 
+async def test_a_deleted_topic_is_an_unknown_id_only_to_a_later_session(queue):
+    a = await queue.worker("a")
+    await a.fetch()
+    async with Admin(queue.cluster.bootstrap) as admin:
+        await admin.delete_topics(["jobs"])
+    for code in E.UNKNOWN_TOPIC_OR_PARTITION, E.UNKNOWN_TOPIC_ID:
+        assert [each.error_code for each in (await a.send(ShareFetch, max_wait_ms=30_000)).partitions] == [code]
+        a.session_epoch = 0
+
+
 async def test_a_later_request_ends_the_wait_and_a_wrong_epoch_changes_nothing(queue):
     a = await queue.worker("a")
     assert await a.ack(session_epoch=5) is E.SHARE_SESSION_NOT_FOUND

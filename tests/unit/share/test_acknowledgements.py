@@ -58,7 +58,20 @@ def test_a_group_without_renewals_refuses_only_requests_that_have_one():
     queue = Queue(renew_acknowledge_enable=False)
     queue.fetch("m", 2)
     assert queue.ack("m", (0, 1, ACCEPT, RENEW)) is ErrorCode.INVALID_RECORD_STATE
+    assert queue.ack("m", (0, 0, RENEW), (0, 0, ACCEPT)) is ErrorCode.INVALID_RECORD_STATE
     assert queue.ack("m", (0, 1, ACCEPT)) is ErrorCode.NONE
+
+
+def test_two_ranges_may_share_an_offset_only_if_the_first_renews_it():
+    queue = Queue()
+    queue.fetch("m", 3)
+    for kind in (ACCEPT, RENEW):
+        assert queue.ack("m", (0, 1, ACCEPT), (1, 2, kind)) is ErrorCode.INVALID_RECORD_STATE
+    assert queue.ack("m", (0, 0, RENEW), (0, 0, RENEW)) is ErrorCode.NONE
+    queue.wait(20)
+    assert queue.ack("m", (0, 1, RENEW), (1, 2, ACCEPT)) is ErrorCode.NONE
+    queue.wait(20)
+    assert [(each.first, each.last, each.holder) for each in queue.deliveries.spans] == [(0, 0, "m")]
 
 
 def test_only_accepted_released_and_rejected_records_count_as_work():

@@ -8,15 +8,13 @@ from typing import Final
 from raftkafka.model import dead_letters
 from tests.conformance.histories.client import Answer, about
 from tests.conformance.histories.difference import Difference
-from tests.conformance.histories.expected.deliveries import DELIVERED, at_fetch, deliveries
+from tests.conformance.histories.expected.deliveries import at_fetch, deliveries
 from tests.conformance.histories.expected.logs import topic_of
 from tests.conformance.histories.expected.predicting import Predictions, predicts
 from tests.conformance.histories.expected.queue import Queue, records
 from tests.conformance.histories.expected.queues import Queues
 from tests.conformance.histories.steps.share_acknowledge import FOREIGN_TYPES
 from tests.conformance.histories.steps.share_configs import LOCK_MS
-from tests.conformance.histories.steps.share_fetch import NATIVE_MODE
-from tests.conformance.histories.verdicts import is_refusal
 
 _SESSIONS: Final = ("ShareFetch", "ShareAcknowledge")
 _WITH_OFFSETS: Final = (
@@ -147,17 +145,11 @@ def _refusals(found: Difference, queues: Queues, place: str) -> list[str]:
     ]
 
 
-@predicts(*_SESSIONS)
-def offset_is_renewed_twice(found: Difference) -> Predictions:
-    is_repeated = found.step.which == "twice" and (found.field, found.kafkas) == ("ack_error", "NONE")
-    if is_repeated and list(_before(found).acknowledged(found.step, found.place).values()) == ["renew"]:
-        yield {found.key: "INVALID_RECORD_STATE"}
-
-
-def _fetch_refusal(queues: Queues, labeled: str) -> str | None:
+def _fetch_refusals(queues: Queues, labeled: str) -> list[str]:
+    """The code for a deleted topic depends on whether the session is older than the deletion."""
     if not queues.logs.has_topic(labeled):
-        return "UNKNOWN_TOPIC_ID"
-    return None if queues.logs.exists(labeled) and topic_of(labeled) in queues.topics else "UNKNOWN_TOPIC_OR_PARTITION"
+        return ["UNKNOWN_TOPIC_ID", "UNKNOWN_TOPIC_OR_PARTITION"]
+    return [] if queues.logs.exists(labeled) and topic_of(labeled) in queues.topics else ["UNKNOWN_TOPIC_OR_PARTITION"]
 
 
 @predicts(*_SESSIONS)
@@ -173,9 +165,9 @@ def refusal_has_other_code(found: Difference) -> Predictions:
         yield from ({found.key: code} for code in codes)
     elif found.field == "fetch_error":
         queues = _after(found)
-        if code := _fetch_refusal(queues, found.subject):
-            if found.kafkas in ("NONE", "UNKNOWN_SERVER_ERROR", "UNKNOWN_TOPIC_OR_PARTITION"):
-                yield about(found.subject, {"fetch_error": code, "acquired": []})
+        if codes := _fetch_refusals(queues, found.subject):
+            if found.kafkas in ("NONE", "UNKNOWN_SERVER_ERROR"):
+                yield from (about(found.subject, {"fetch_error": code, "acquired": []}) for code in codes)
         elif found.kafkas in ("OFFSET_NOT_AVAILABLE", "UNKNOWN_SERVER_ERROR") and queues.reset == "by_duration":
             yield about(found.subject, {"fetch_error": "NONE", "acquired": []})
 
@@ -207,17 +199,9 @@ def _beside_refusal(found: Difference) -> Predictions:
     yield head
     if step.api == "ShareFetch" and (queues := at_fetch(found)) is not None:
         yield from deliveries(found, queues)
-    elif step.api == "ShareFetch" and (code := _fetch_refusal(_after(found), found.subject)):
-        yield about(found.subject, {"fetch_error": code, "acquired": [], "markers": []})
-
-
-@predicts("ShareFetch")
-def acquire_mode_is_unknown(found: Difference) -> Predictions:
-    if found.step.mode >= NATIVE_MODE and found.step.version >= 2 and not is_refusal(found.kafkas_answer.get("error")):
-        served = [key for key in found.kafkas_answer if key.endswith(("lock_ms", "may_get_portion", *DELIVERED))]
-        yield dict.fromkeys(served) | {"error": "INVALID_REQUEST"}
-        if found.field in ("start", "lag") and found.kafkas is not None:
-            yield from (about(found.place, each) for each in _progress(found, _after(found)))
+    elif step.api == "ShareFetch":
+        for code in _fetch_refusals(_after(found), found.subject):
+            yield about(found.subject, {"fetch_error": code, "acquired": [], "markers": []})
 
 
 @predicts("AlterShareGroupOffsets")

@@ -11,7 +11,7 @@ KNOWN: Final = (
         "A member gets its partitions in the first response, and has the heartbeat intervals of a consumer group. Epochs "
         "differ from Kafka's. Each member is assigned all partitions of its subscription, or a part of them in a very large "
         "group. Kafka divides the partitions among the members.",
-        "A new member starts sooner, and a free member finds any job. Locks keep deliveries safe.",
+        "Every worker reads all partitions, so a busy or dead one blocks only the records that it holds.",
     ),
     Known(
         "share groups: a topic that is created later",
@@ -25,7 +25,8 @@ KNOWN: Final = (
         "share groups: partitions of a known topic",
         "A group has all partitions of a topic from the moment at which it has one. Those that a reset did not name follow "
         "`share.auto.offset.reset`. Kafka adds them at the next heartbeat, and starts them at 0.",
-        "The lag of a new partition shows while the group has no members, and a reset affects only what it names.",
+        "After a reset of some partitions, Kafka delivers all old records of the others, even with `latest`. If the "
+        "group's offsets were deleted before, it repeats finished jobs.",
         shares.group_knows_whole_topics,
         diverges=True,
     ),
@@ -37,7 +38,7 @@ KNOWN: Final = (
         "members cannot acknowledge that record. "
         "It passes other deleted records at the next fetch, or earlier. If no record waits, it also passes markers and "
         "aborted records without a fetch. The lag is never negative, and omits deleted and skipped offsets.",
-        "The figures show the work that is left.",
+        "Kafka's figures depend on when it last stored its state, and it skips records if it loses a start offset.",
         shares.offsets_are_current,
         diverges=shares.changes_holders,
     ),
@@ -52,14 +53,14 @@ KNOWN: Final = (
     Known(
         "share groups: `latest` with `read_committed`",
         "A new group starts at the last stable offset. In Kafka it starts at the high watermark.",
-        "A transaction that commits after the group has begun is new to it.",
+        "Kafka skips the first records of a transaction that commits after the group has begun.",
         shares.latest_is_stable,
         diverges=True,
     ),
     Known(
         "share groups: deleted records",
         "A record below the log start is never delivered. Kafka can deliver the whole batch that contains the log start.",
-        "DeleteRecords has removed the record.",
+        "A deleted record must not be shown.",
         deliveries.deleted_records_stay_deleted,
         diverges=True,
     ),
@@ -87,7 +88,7 @@ KNOWN: Final = (
         "share groups: parts of a batch",
         "If a fetch acquires a part of a batch of more than 2 KiB, the response may have an uncompressed batch with only "
         "those records. It has gaps, like a compacted batch. Kafka sends the whole batch.",
-        "The cost of a record must not depend on the size of its batch.",
+        "Workers that fetch one job each must not all download the whole batch. Clients read it like a compacted batch.",
         deliveries.batch_is_excerpted,
     ),
     Known(
@@ -96,7 +97,8 @@ KNOWN: Final = (
         "gaps. Aborted records do not count against `max_records`. `batch_size` is ignored. A fetch exceeds "
         "`max_records` only to finish a batch of the log. Kafka finishes the range of an earlier delivery, and also halves repeated deliveries by those ranges. "
         "A response has at most 500 ranges of one partition.",
-        "The records, their order and their delivery counts are the same.",
+        "The broker chooses the size of a delivery to divide the work, and limits the cost of a response. The records, "
+        "their order and their delivery counts are the same.",
         deliveries.response_has_other_size,
         diverges=shares.changes_holders,
     ),
@@ -104,7 +106,7 @@ KNOWN: Final = (
         "share groups: records beside an error",
         "A fetch that has a new error for one partition does not wait for the disk. Records of other partitions that "
         "are not in the page cache come with the next fetch. Kafka sends both in one response.",
-        "The client learns of the error at once, and no delivery attempt is used up.",
+        "The response that carries a record depends on timing in Kafka too. No delivery attempt is used up.",
     ),
     Known(
         "share groups: locks and retries",
@@ -115,35 +117,27 @@ KNOWN: Final = (
     Known(
         "share groups: codes of refusals",
         "An acknowledgement of a record that the member does not hold may get another of INVALID_RECORD_STATE, "
-        "INVALID_REQUEST and UNKNOWN_TOPIC_OR_PARTITION, or NOT_LEADER_OR_FOLLOWER after the offsets were deleted. "
-        "One below the start offset is always ignored. A fetch fails with UNKNOWN_TOPIC_ID for a deleted topic, and with "
-        "UNKNOWN_TOPIC_OR_PARTITION for one that the group has not subscribed to. With `by_duration` and no such record, "
+        "INVALID_REQUEST and UNKNOWN_TOPIC_OR_PARTITION, or NOT_LEADER_OR_FOLLOWER after a change of leader or a deletion "
+        "of offsets. One below the start offset is always ignored. A fetch of a topic that the group has not subscribed to "
+        "fails with UNKNOWN_TOPIC_OR_PARTITION. With `by_duration` and no such record, "
         "it starts at the end, where Kafka fails with OFFSET_NOT_AVAILABLE.",
-        "Kafka's code depends on what it has in memory. For a refused fetch it may send UNKNOWN_SERVER_ERROR, or no error.",
+        "Kafka's code depends on what it has in memory, and no client retries such an acknowledgement. Kafka refuses the "
+        "fetch with UNKNOWN_SERVER_ERROR or not at all, and `by_duration` fails there until a record arrives.",
         shares.refusal_has_other_code,
-    ),
-    Known(
-        "share groups: an offset in two ranges",
-        "A request that renews the lock of one offset twice fails with INVALID_RECORD_STATE. Kafka accepts it.",
-        "The ranges of a request must not overlap, whatever their types.",
-        shares.offset_is_renewed_twice,
     ),
     Known(
         "share groups: UNKNOWN_SERVER_ERROR",
         "An acknowledgement of offsets that nobody has fetched fails only for its partition. With `read_committed`, a group "
         "can start inside an aborted batch. Kafka can respond to both with UNKNOWN_SERVER_ERROR.",
-        "The first is the client's fault, and the second is none.",
+        "In the first case, Kafka drops the results and the records of the other partitions. In the second, the group stalls.",
         shares.kafka_fails_inside,
         diverges=True,
     ),
     Known(
-        "share groups: unknown acquire modes",
-        "The fetch fails with INVALID_REQUEST, and leaves its session as it was. Kafka fails it with UNKNOWN_SERVER_ERROR "
-        "when it begins to read.",
-        "The fault is in the request.",
-        shares.acquire_mode_is_unknown,
-        diverges=True,
-        is_about_rights=True,  # Kafka first refuses the topics that the user may not read
+        "share groups: offsets of many groups",
+        "Once a response to DescribeShareGroupOffsets has 200,000 partitions, its remaining groups get "
+        "COORDINATOR_LOAD_IN_PROGRESS. Java's admin client then asks for them again.",
+        "One request must not exhaust the node's memory.",
     ),
     Known(
         "share groups: hidden topics",
@@ -155,7 +149,7 @@ KNOWN: Final = (
         "share groups: deleting the offsets of a new group",
         "DeleteShareGroupOffsets reports UNKNOWN_TOPIC_OR_PARTITION for each topic of which the group has no offsets. Kafka "
         "omits these topics if the group has never had any.",
-        "A client expects a result for every topic that it has named.",
+        "Java's admin client throws IllegalArgumentException if a topic that it has named has no result.",
         shares.every_deleted_topic_has_a_row,
     ),
     Known(
