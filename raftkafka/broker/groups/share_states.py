@@ -28,6 +28,8 @@ FROM_START: Final = snapshot.encode(0, (), 0)
 
 _E: Final = ErrorCode
 _NOT_COMMITTED: Final = "the change is not committed"
+_OF_A_ROW: Final = (_E.UNKNOWN_TOPIC_OR_PARTITION, _E.NON_EMPTY_GROUP)
+"""Other errors fail the whole request, because clients retry a coordinator's error only there."""
 
 
 class StoredPartition(NamedTuple):
@@ -134,6 +136,8 @@ class ShareStateKeeper:
                     raise ApiError(_E.UNKNOWN_TOPIC_OR_PARTITION, "The topic or the partition does not exist.")
                 group, membership = self._empty(group_id)
             except ApiError as error:
+                if error.code not in _OF_A_ROW:
+                    raise
                 rows.append(
                     api.AlteredShareOffset(partition=each.partition, error_code=error.code, error_message=error.message)
                 )
@@ -154,23 +158,35 @@ class ShareStateKeeper:
         self, request: api.DeleteShareGroupOffsets
     ) -> api.DeleteShareGroupOffsetsResponse | asyncio.Future[api.DeleteShareGroupOffsetsResponse]:
         """May pause, as `reset`."""
-        self._empty(request.group_id)
-        topics = tuple([self._delete_topic(request.group_id, each) for each in sliced(request.topic_names)])
-        return self._groups.once_committed(
-            self._groups.existing(request.group_id)[0],
-            api.DeleteShareGroupOffsetsResponse(topics=topics),
-            lambda code: api.DeleteShareGroupOffsetsResponse(error_code=code, error_message=_NOT_COMMITTED),
-        )
+        _, membership = self._empty(request.group_id)
+        topics: list[api.DeletedShareOffsetsTopic] = []
+
+        def failed(code: ErrorCode, message: str = _NOT_COMMITTED) -> api.DeleteShareGroupOffsetsResponse:
+            membership.unconfirmed_deletions.update([each.topic_id for each in topics if not each.error_code])
+            return api.DeleteShareGroupOffsetsResponse(error_code=code, error_message=message)
+
+        try:
+            for name in sliced(request.topic_names):
+                topics.append(self._delete_topic(request.group_id, name))  # noqa: PERF401 - a failure needs the earlier rows
+            group, _ = self._groups.existing(request.group_id)
+        except ApiError as error:
+            return failed(error.code, error.message)
+        return self._groups.once_committed(group, api.DeleteShareGroupOffsetsResponse(topics=tuple(topics)), failed)
 
     def _delete_topic(self, group_id: GroupId, name: str) -> api.DeletedShareOffsetsTopic:
         shape = self._catalog.shape(name)
         try:
             group, membership = self._empty(group_id)
-            if shape is None or shape.topic_id not in membership.states.first_counts:
+            known = membership.states.first_counts
+            if shape is None or not (shape.topic_id in known or shape.topic_id in membership.unconfirmed_deletions):
                 raise ApiError(_E.UNKNOWN_TOPIC_OR_PARTITION, "The group has no offsets of this topic.")
         except ApiError as error:
+            if error.code not in _OF_A_ROW:
+                raise
             return api.DeletedShareOffsetsTopic(topic_name=name, error_code=error.code, error_message=error.message)
-        membership.states.forget(shape.topic_id)
+        if shape.topic_id in known:
+            membership.states.forget(shape.topic_id)
+        membership.unconfirmed_deletions.discard(shape.topic_id)
         membership.former.names.discard(name)
         self._parts.changed(group)
         return api.DeletedShareOffsetsTopic(topic_name=name, topic_id=shape.topic_id)

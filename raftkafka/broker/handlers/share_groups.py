@@ -97,10 +97,12 @@ class ShareGroupsHandler:
         self, context: RequestContext, request: api.DescribeShareGroupOffsets
     ) -> api.DescribeShareGroupOffsetsResponse:
         groups, rows = [], 0
+        # After COORDINATOR_LOAD_IN_PROGRESS, Java's admin client asks again for the remaining groups.
+        no_room = ErrorCode.MESSAGE_TOO_LARGE if context.is_native else ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
         for wanted in request.groups:
             try:
                 if rows >= OFFSET_ROWS_MAX:
-                    raise ApiError(ErrorCode.MESSAGE_TOO_LARGE, "the preceding groups have filled the response")
+                    raise ApiError(no_room, "the preceding groups have filled the response")
                 groups.append(await self._offsets_of(wanted))
                 rows += sum([len(each.partitions) for each in groups[-1].topics])
             except ApiError as error:

@@ -21,7 +21,7 @@ from raftkafka.group.subscriptions import Subscriptions
 from raftkafka.model.api.consumer_groups import JOIN_EPOCH, NamedPartitions
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import mutable
-from raftkafka.model.ids import NO_TIMESTAMP, GenerationId, GroupId, MemberId, TopicIdPartition
+from raftkafka.model.ids import NO_TIMESTAMP, GenerationId, GroupId, MemberId, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 
 UNKNOWN_EPOCH: Final = -1
@@ -94,6 +94,8 @@ class ShareMembership:
         self.by_id: dict[MemberId, ShareMember] = {}
         self.teams: dict[frozenset[str], Team] = {}
         self.former = FormerNames()
+        self.unconfirmed_deletions: set[TopicId] = set()
+        """The topics whose offsets are deleted in memory, by a request that has failed. Its client will repeat it."""
         self.history = new_history()
         self.is_dead = False
         self.due_s = inf

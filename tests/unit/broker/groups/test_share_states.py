@@ -1,10 +1,12 @@
 """The coordinator's states of share-partitions: what leaders and operators are told, and only once it is committed."""
 
 import asyncio
+from types import SimpleNamespace
 
 import pytest
 
 from raftkafka.broker.groups.share_states import FROM_START
+from raftkafka.broker.handlers import share_groups as handlers
 from raftkafka.group.effects import Client
 from raftkafka.metadata.commands import AddPartitions
 from raftkafka.model.api import share_groups as api
@@ -122,6 +124,49 @@ async def test_deleting_offsets_forgets_only_the_named_topics_of_the_group(coord
     assert "t" not in coordinator.shard.shares.existing("g")[1].former.names
     await coordinator.reload()
     assert coordinator.stored() == {}
+
+
+async def test_a_deletion_that_was_not_committed_in_time_can_be_repeated(coordinator):
+    await coordinator.reset((0, 5))
+    coordinator.world.disk.gate.clear()
+    assert (await coordinator.delete("t", "u")).error_code is ErrorCode.COORDINATOR_NOT_AVAILABLE
+    coordinator.world.disk.gate.set()
+    for expected in [FINE, UNKNOWN], [UNKNOWN, UNKNOWN]:
+        assert [each.error_code for each in (await settled(coordinator.delete("t", "u"))).topics] == expected
+
+
+async def test_a_coordinator_that_stops_writing_during_a_request_fails_all_of_it(coordinator, monkeypatch):
+    await coordinator.reset((0, 5))
+    journal = coordinator.shard.parts.journal
+
+    def pausing(items):
+        for each in items:
+            yield each
+            journal.refusal = ErrorCode.COORDINATOR_NOT_AVAILABLE
+        journal.refusal = FINE
+
+    with monkeypatch.context() as patched:
+        patched.setattr("raftkafka.broker.groups.share_states.sliced_rows", pausing)
+        with pytest.raises(ApiError, match="COORDINATOR_NOT_AVAILABLE"):
+            coordinator.reset((0, 6), (0, 7))
+        journal.refusal = FINE
+        patched.setattr("raftkafka.broker.groups.share_states.sliced", pausing)
+        assert coordinator.delete("t", "u").error_code is ErrorCode.COORDINATOR_NOT_AVAILABLE
+    journal.refusal = FINE
+    assert [each.error_code for each in (await settled(coordinator.delete("t"))).topics] == [FINE]
+
+
+@pytest.mark.parametrize(
+    ("is_native", "code"), [(True, ErrorCode.MESSAGE_TOO_LARGE), (False, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)]
+)
+async def test_a_group_that_does_not_fit_into_a_response_is_left_to_the_next(coordinator, monkeypatch, is_native, code):
+    await coordinator.heartbeat(0, ("t",))
+    monkeypatch.setattr(handlers, "check_supported", lambda _: None)
+    monkeypatch.setattr(handlers, "OFFSET_ROWS_MAX", 1)
+    handler = handlers.ShareGroupsHandler(coordinator=coordinator.world.groups, leaders=None)
+    context, wanted = SimpleNamespace(is_native=is_native), api.ShareOffsetsGroup(group_id="g")
+    response = await handler.describe_offsets(context, api.DescribeShareGroupOffsets(groups=(wanted, wanted)))
+    assert [each.error_code for each in response.groups] == [FINE, code]
 
 
 async def test_a_leader_hears_that_its_group_is_missing_or_that_its_claim_is_void(coordinator):
