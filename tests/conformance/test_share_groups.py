@@ -20,11 +20,9 @@ from raftkafka.client import Admin, AlterableConfig, ConfigResource, ResourceTyp
 from tests.conformance.cases import cases
 from tests.conformance.workers import CLIENTS, FRANZ_GO, JAVA, Place, WorkLedger
 from tests.support.clusters import Cluster
-from tests.support.faults.damaged_files import flip_bit
 from tests.support.groups.group_members import Members, Program
 from tests.support.kafka_clients import PATIENCE_S, Client
 from tests.support.nodes.fixtures import ClusterFactory
-from tests.support.protocol.raw_consumer import RawConsumer
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.timeout(400)
@@ -167,21 +165,29 @@ async def test_no_record_is_lost_or_revived_while_nodes_and_workers_are_killed(n
 
 
 @for_clients(*CLIENTS, in_ci=[JAVA.name])
-async def test_a_worker_follows_the_leadership_away_from_a_damaged_replica(client, new_cluster, tmp_path):
+async def test_a_worker_follows_the_leadership_away_from_a_failed_log_directory(client, new_cluster, tmp_path):
     """The node stays in the cluster, and the worker still has a record to acknowledge there."""
     cluster = new_cluster(3, {**SETTINGS, "default.replication.factor": "3"})
-    async with scene_of(cluster, tmp_path, 1) as scene:
+    second = {each: tmp_path / f"second-{each}" for each in cluster.node_ids}
+    for node_id, directory in second.items():
+        cluster.configure(node_id, {"log.dirs": f"{cluster.place(node_id).directory},{directory}"})
+    cluster.start()
+    await cluster.ready()
+    for name in ("first", TOPIC):  # one for each directory
+        await cluster.create_topic(name)
+    with Scene(cluster, tmp_path) as scene:
         group, topic = await scene.group(client), await cluster.wait_isr_full(TOPIC)
         await scene.write("accept")
-        group.start("a", work_ms=3_000)
+        group.start("a", work_ms=8_000)
         await group.until_ledger(lambda ledger: ledger.given_to("a"), "the worker has the record")
         leader = topic.partitions[0].leader_id
-        [segment] = cluster.partition_dir(leader, TOPIC).glob("*.log")
-        flip_bit(segment, segment.stat().st_size - 5)
-        port = cluster.place(leader).ports.client
-        with contextlib.closing(RawConsumer(port, is_native=False, authority=None)) as reader:
-            reader.fetch(topic)
-        await cluster.logged(leader, f"{TOPIC}-0 goes offline")
+        assert (second[leader] / f"{TOPIC}-0").exists()
+        second[leader].rename(tmp_path / "removed")
+
+        async def has_moved() -> bool:
+            return (await cluster.has_leaders(TOPIC)).partitions[0].leader_id != leader
+
+        await eventually(has_moved, "another replica leads")
         await scene.write("accept")
         await group.confirms(0, 1)
 
