@@ -47,7 +47,7 @@ def verdict_of(outcome: ErrorCode) -> Verdict:
 
 
 def _share_of(table: ShareTable, session: Session, key: TopicIdPartition) -> SharePartition:
-    """Raises ApiError, but never KAFKA_STORAGE_ERROR: Java and franz-go would repeat the acknowledgement without end."""
+    """Raises ApiError, but never KAFKA_STORAGE_ERROR: Java would repeat the acknowledgement until it times out."""
     share = session.holds.get(key)
     if share is not None and share.stored.is_open():
         return share
