@@ -12,6 +12,7 @@ from tests.simulation.everything import mutations as everything
 from tests.simulation.jobs import mutations as jobs
 from tests.simulation.journal import mutations as journal
 from tests.simulation.links import mutations as links
+from tests.simulation.pipelines import mutations as pipelines
 from tests.simulation.schedules import mutations as schedules
 from tests.simulation.shares import mutations as shares
 from tests.simulation.standby import mutations as standby
@@ -24,6 +25,7 @@ DEFAULT = "cluster"
 HUNTS = {
     DEFAULT: cluster.HUNTS,
     "transactions": transactions.HUNTS,
+    "pipelines": pipelines.HUNTS,
     "groups": groups.HUNTS,
     "shares": shares.HUNTS,
     "jobs": jobs.HUNTS,

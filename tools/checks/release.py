@@ -13,6 +13,7 @@ PYTHONS = ("3.11", "3.12", "3.13", "3.14", "3.15")
 SEEDS = {
     "cluster": "--seeds 150",
     "transactions": "--seeds 100 --seconds 5",
+    "pipelines": "--seeds 200",
     "upkeep": "--seeds 100",
     "containment": "--seeds 100",
     "groups": "--seeds 100",
