@@ -11,6 +11,7 @@ import os
 import shutil
 import struct
 import subprocess
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -43,6 +44,14 @@ class LoopDisk:
             # Another process may be claiming the same loop device.
             _until_done("mount", "-o", "loop", str(self.image), str(self.mount_point))
             self._mounted = True
+
+    def fill(self) -> Path:
+        """Take all free space with a file, and return that."""
+        filler = self.mount_point / "filler"
+        with suppress(OSError), filler.open("ab") as file:
+            # ext4 keeps what it could allocate of a request that fails.
+            os.posix_fallocate(file.fileno(), 0, self.size_bytes)
+        return filler
 
     def cut_power(self) -> None:
         """From now on every write fails, and what was not synced before is lost."""
