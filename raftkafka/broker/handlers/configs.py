@@ -15,6 +15,7 @@ from functools import cache, partial
 from typing import Final
 
 from raftkafka.broker.access.audit import audit
+from raftkafka.broker.configs.kafka_answers import as_kafka_describes, as_kafka_refuses
 from raftkafka.broker.configs.loggers import alter_loggers, describe_loggers
 from raftkafka.broker.configs.store_reload import StoreReload, names_stores, without_stores
 from raftkafka.broker.configs.view import ConfigView, GroupConfigsView, TopicConfigs, documentation
@@ -128,7 +129,7 @@ class ConfigsHandler:
                 answer = refusal or next(decided)
                 if answer.error_code is ErrorCode.NONE and not request.validate_only:
                     answer = self._reload(resource, validate_only=False) or answer
-                answers.append(answer)
+                answers.append(answer if context.kafka_version < 0 else as_kafka_refuses(resource, answer))
             return IncrementalAlterConfigsResponse(resources=tuple(answers))
 
         return await in_slices(reloaded)
@@ -219,7 +220,10 @@ class ConfigsHandler:
 
         @cache
         def of_other(kind: int, name: str) -> Shared[DescribedConfig]:
-            return Shared([_shown(request, kind, each) for each in sliced(self._configs(view, kind, name))])
+            found = self._configs(view, kind, name)
+            if context.kafka_version >= 0:
+                found = map(as_kafka_describes, found)
+            return Shared([_shown(request, kind, each) for each in sliced(found)])
 
         def configs(resource: DescribeConfigsResource) -> tuple[DescribedConfig, ...]:
             name, wanted = resource.resource_name, resource.configuration_keys

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -21,6 +22,7 @@ from raftkafka.model.context import MeteredClient, RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 
 FORWARD_TIMEOUT_MAX_S: Final = 30.0
+_TIMEOUT_MAX_MS: Final = int(FORWARD_TIMEOUT_MAX_S * 1000)
 ELECTION_WAIT_S: Final = 15.0
 """How long a Kafka client's request waits for a new controller. Clients allow 30 s for a response."""
 ELECTION_POLL_S: Final = 0.05
@@ -31,7 +33,7 @@ async def forward(
     context: RequestContext,
     request: Request[ResponseT_co],
     *,
-    timeout_ms: int = int(FORWARD_TIMEOUT_MAX_S * 1000),
+    timeout_ms: int = _TIMEOUT_MAX_MS,
     refused: Callable[[ApiError], ResponseT_co] | None = None,
     metered: MeteredClient | None = None,
 ) -> ResponseT_co:
@@ -40,10 +42,16 @@ async def forward(
     An Apache Kafka broker hides the election of a controller from its clients, and librdkafka does not retry after
     NOT_CONTROLLER. So the request of a Kafka client is sent again. The native client retries by itself.
 
+    A Kafka client that does not want to wait sends a timeout of 0 or -1. It gets the outcome all the same, because it would
+    take anything else for a failure.
+
     Raises:
         ApiError: CLUSTER_AUTHORIZATION_FAILED, which refuses the request as a whole.
     """
     refused = refused or partial(_refusal, request)
+    if context.kafka_version >= 0 and getattr(request, "timeout_ms", 1) <= 0:
+        timeout_ms = _TIMEOUT_MAX_MS
+        request = replace(request, timeout_ms=timeout_ms)  # type: ignore[type-var]
     now, timeout_s = asyncio.get_running_loop().time, patience_s(timeout_ms)
     retry_until = now() + (ELECTION_WAIT_S if context.kafka_version >= 0 else 0.0)
     while True:

@@ -37,6 +37,7 @@ _FOR_METADATA = {
     ErrorCode.THROTTLING_QUOTA_EXCEEDED: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
 }
 """Replaces the errors of the controller that clients do not expect in Metadata with codes that they retry."""
+_OF_RIGHTS = (ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
 
 
 class MetadataHandler:
@@ -113,12 +114,10 @@ class MetadataHandler:
             return dict.fromkeys(names, ErrorCode.LEADER_NOT_AVAILABLE)
         made = (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS)
         refused = {
-            topic.name: _FOR_METADATA.get(topic.error_code, topic.error_code)
+            topic.name: _why_missing(context, topic.name, topic.error_code)
             for topic in answer.topics
             if topic.error_code not in made
         }
-        if refused.get(SCHEMAS_TOPIC) is ErrorCode.POLICY_VIOLATION:
-            refused[SCHEMAS_TOPIC] = ErrorCode.INVALID_TOPIC_EXCEPTION  # producers retry after any other code
         wanted = [name for name in names if name not in refused]
         await self._store.wait_for_each(wanted, lambda image, name: name in image.topic_ids, timeout_s=APPLY_WAIT_S)
         # A topic that exists but has not reached this node yet is not unknown.
@@ -216,6 +215,18 @@ class MetadataHandler:
 
 def _missing(image: Image, names: tuple[str, ...]) -> list[str]:
     return [name for name in sliced(dict.fromkeys(names)) if name not in image.topic_ids and not why_illegal(name)]
+
+
+def _why_missing(context: RequestContext, name: str, refusal: ErrorCode) -> ErrorCode:
+    """The code in Metadata of a topic that the controller has refused to create.
+
+    Kafka reports no such refusal, so its clients ask again. It may pass, as when a broker has restarted, but sarama and
+    KafkaJS would give up.
+    """
+    if name == SCHEMAS_TOPIC and refusal is ErrorCode.POLICY_VIOLATION:
+        return ErrorCode.INVALID_TOPIC_EXCEPTION  # producers retry after any other code
+    keeps_reason = context.kafka_version < 0 or refusal in _OF_RIGHTS
+    return _FOR_METADATA.get(refusal, refusal if keeps_reason else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 
 
 def _unknown(name: str, refused: dict[str, ErrorCode]) -> api.TopicMetadata:

@@ -90,7 +90,7 @@ def decide_create_topics(
         answers.append(
             api.CreatedTopic(
                 name=topic.name,
-                topic_id=NO_TOPIC_ID if request.validate_only else command.topic_id,
+                topic_id=command.topic_id,
                 num_partitions=len(command.partitions),
                 replication_factor=len(command.partitions[0]),
             )

@@ -376,6 +376,10 @@ UPDATE_FEATURES: Final = Api(
         UpdateFeaturesResponse, THROTTLE, *OUTCOME, rows("results", dict, Field("feature", STRING), *OUTCOME, until=1)
     ),
     answers=_updated,
+    errors=(
+        (ErrorCode.INVALID_REQUEST, ErrorCode.INVALID_UPDATE_VERSION, NEVER),
+        (ErrorCode.FEATURE_UPDATE_FAILED, ErrorCode.INVALID_UPDATE_VERSION, NEVER),
+    ),
 )
 
 UNREGISTER_BROKER: Final = Api(

@@ -19,7 +19,7 @@ KNOWN: Final = (
     Known(
         "SASL PLAIN",
         "Without TLS, a node offers this mechanism only on loopback or with `allow.insecure.listeners=true`.",
-        "PLAIN sends the password as it is.",
+        "PLAIN would show the password to the network.",
     ),
     Known(
         "compression levels",
@@ -27,21 +27,17 @@ KNOWN: Final = (
         "They are not implemented.",
     ),
     Known(
-        "invalid broker configs",
-        "An invalid value for a dynamic broker config fails with INVALID_CONFIG. Kafka answers INVALID_REQUEST.",
-        "Topics and groups get the same code. No retry can succeed.",
-    ),
-    Known(
         "connection limits",
         "The [limits](../operations/sizing.md#connections) have no form for one listener, and do not apply to the cluster "
         "secret. A client above `max.connections` is closed, where Kafka lets it wait. One above the quota of its address "
         "waits up to 10 s, where Kafka closes it. An unknown broker config is refused, where Kafka stores it.",
-        "Nodes and the operator must get in during a flood, so every connection is accepted. No plug-in reads other keys.",
+        "Nodes and the operator must get in during a flood, so every connection is accepted. Limits for one listener, and "
+        "plug-ins that read other keys, are not implemented.",
     ),
     Known(
         "very long strings",
         "A request of a flexible version with a string of 32 KiB to 1 MiB gets a response. Kafka closes the connection.",
-        "The client can show the error to its user.",
+        "After a closed connection, clients send the same request again until they time out.",
         consumers.long_string_is_answered,
         is_about_rights=True,
     ),
@@ -70,13 +66,14 @@ KNOWN: Final = (
         "ListGroups and ListTransactions in an outage",
         "While a partition of the coordinators' topic has no leader, every broker answers COORDINATOR_NOT_AVAILABLE. Kafka "
         "answers without an error.",
-        "The list lacks the groups or transactions of that partition.",
+        "The list lacks the groups or transactions of that partition. A migration or a cleanup that trusts it would lose offsets.",
     ),
     Known(
         "ACLs that cannot match",
         "CreateAcls fails with INVALID_REQUEST for a host that is neither `*` nor a client's address or network, a principal "
         "whose type is not `User`, and a name or prefix that no topic can have. Kafka stores such ACLs.",
-        "A DENY that never matches looks like a protection and is none.",
+        "A DENY that never matches looks like a protection and is none. So does an ALLOW for `orders-*`, where topics without "
+        "ACLs are open to all.",
     ),
     Known(
         "spellings in ACLs",
@@ -96,9 +93,8 @@ KNOWN: Final = (
     ),
     Known(
         "DescribeConfigs of a broker",
-        "Keys of missing features are left out. `log.retention.ms` and `log.roll.ms` show the value in force where Kafka "
-        "shows null. Some numbers have the type LONG instead of INT, and `compression.gzip.level` is 1.",
-        "The response describes the settings that the node uses.",
+        "Keys of missing features are left out, and `compression.gzip.level` is 1.",
+        "The response describes the settings that the node implements.",
     ),
     Known(
         "AlterReplicaLogDirs",
@@ -109,25 +105,32 @@ KNOWN: Final = (
         "empty cleanup policy",
         "A topic's `cleanup.policy` may be empty when `metadata.version` is 4 or higher. The broker's "
         "`log.cleanup.policy` cannot be empty.",
-        "Nodes of lower levels do not accept an empty policy.",
+        "Nodes of lower levels do not accept an empty policy, and an empty default is not implemented.",
     ),
     Known(
         "request size",
         "A request may name at most 20,000 items, such as topics, partitions and groups. Records do not count. "
         "ConsumerGroupHeartbeat may name 200,000. ShareFetch and ShareAcknowledge may name 100,000, including acknowledged "
-        "ranges, and one range has at most 131,072 acknowledge types.",
-        "One event loop serves a node, so a larger request would delay all others.",
-    ),
-    Known("CreateTopics with `validateOnly`", "The response has no topic id.", "No topic is created."),
-    Known(
-        "IncrementalAlterConfigs",
-        "An unknown operation fails with INVALID_REQUEST instead of UNKNOWN_SERVER_ERROR.",
-        "The fault is in the request.",
+        "ranges, and one range has at most 131,072 acknowledge types. An OffsetFetch response holds 8 million characters, and "
+        "further groups get MESSAGE_TOO_LARGE.",
+        "One event loop serves a node, so a larger request or response would delay all others.",
     ),
     Known(
-        "UpdateFeatures",
-        "An unknown feature fails with INVALID_REQUEST instead of INVALID_UPDATE_VERSION.",
-        "The name is wrong, not the level.",
+        "automatic topic creation",
+        "Metadata waits for the new topic, and reports LEADER_NOT_AVAILABLE if the controller does not respond. Kafka "
+        "answers UNKNOWN_TOPIC_OR_PARTITION at once.",
+        "KafkaJS does not ask again after Kafka's answer.",
+    ),
+    Known(
+        "changes without a controller",
+        "A request for the controller fails with NOT_CONTROLLER after 15 s without one. Kafka answers REQUEST_TIMED_OUT. "
+        "A request with a timeout of 0 or less gets its outcome.",
+        "The Java client and KafkaJS then send the request again, but give up after Kafka's answer.",
+    ),
+    Known(
+        "CreateTopics of an internal topic",
+        "The request fails with INVALID_TOPIC_EXCEPTION. Kafka creates the topic, or reports that it exists.",
+        "With a client's settings, retention could delete committed offsets and transactions.",
     ),
     Known(
         "UnregisterBroker",

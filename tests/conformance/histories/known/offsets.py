@@ -36,13 +36,18 @@ KNOWN: Final = (
         "OffsetFetch of all topics",
         "With `require_stable`, a partition whose first offset is in an open transaction gets UNSTABLE_OFFSET_COMMIT. Kafka "
         "leaves the partition out.",
-        "A consumer that finds no offset starts from its reset position, and may process records twice.",
+        "A link or a migration tool would take the group for one without an offset, which then skips or repeats records.",
         coordinators.first_offset_is_unstable,
+    ),
+    Known(
+        "OffsetFetch without a controller",
+        "A coordinator that cannot confirm its metadata answers COORDINATOR_LOAD_IN_PROGRESS, which clients retry.",
+        "It may have missed that a topic was created again, and the old offsets would skip the new topic's records.",
     ),
     Known(
         "OffsetFetch of an added partition",
         "A group that had offsets in the topic before gets the partition's earliest offset, until it commits there. Kafka "
-        "answers -1.",
+        "answers -1. While that partition has no leader, a request that names it gets COORDINATOR_LOAD_IN_PROGRESS.",
         "With `auto.offset.reset=latest`, the group would skip what was written before its consumers noticed the partition.",
         starts.added_partition_has_a_start,
     ),

@@ -6,14 +6,17 @@ import logging
 
 import pytest
 
+from raftkafka.broker.configs.kafka_answers import as_kafka_describes
 from raftkafka.broker.handlers.configs import ConfigsHandler
 from raftkafka.model.api.configs import (
     AlterableConfig,
     AlterConfigs,
     AlterConfigsResource,
     AlterOperation,
+    ConfigType,
     DescribeConfigs,
     DescribeConfigsResource,
+    DescribedConfig,
     IncrementalAlterConfigs,
     ResourceType,
 )
@@ -21,6 +24,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 
 CLIENT = RequestContext(listener="PLAINTEXT", client_address="test")
+KAFKA_CLIENT = RequestContext(listener="PLAINTEXT", client_address="test", kafka_version=1)
 TOPIC, BROKER = int(ResourceType.TOPIC), int(ResourceType.BROKER)
 LOGGERS = int(ResourceType.BROKER_LOGGER)
 GROUPS = "raftkafka.groups"
@@ -62,6 +66,48 @@ async def test_what_was_altered_is_described(world, handler):
     (config,) = describe(handler, TOPIC, "t", "retention.ms", synonyms=True).configs
     assert (config.value, [each.value for each in config.synonyms[:2]]) == ("5", ["5", "6"])
     assert describe(handler, TOPIC, "t", "retention.ms").configs[0].synonyms == ()
+
+
+@pytest.mark.parametrize(
+    ("kind", "name", "key", "operation", "code"),
+    [
+        (BROKER, "1", "log.retention.ms", AlterOperation.SET, ErrorCode.INVALID_REQUEST),
+        (BROKER, "", "log.cleanup.policy", AlterOperation.APPEND, ErrorCode.INVALID_REQUEST),
+        (BROKER, "1", "log.retention.ms", AlterOperation.APPEND, ErrorCode.INVALID_CONFIG),
+        (BROKER, "1", "log.retention.ms", 9, ErrorCode.INVALID_REQUEST),
+        (TOPIC, "t", "retention.ms", AlterOperation.SET, ErrorCode.INVALID_CONFIG),
+        (TOPIC, "t", "retention.ms", 9, ErrorCode.UNKNOWN_SERVER_ERROR),
+    ],
+)
+async def test_a_kafka_client_is_refused_with_kafkas_code(world, handler, kind, name, key, operation, code):
+    world.create("t", 1)
+    world.consensus.elect(1)
+    await world.until(lambda: world.controller.active)
+    configs = (AlterableConfig(name=key, operation=operation, value="soon"),)
+    resource = AlterConfigsResource(resource_type=kind, resource_name=name, configs=configs)
+    (altered,) = (await handler.alter(KAFKA_CLIENT, IncrementalAlterConfigs(resources=(resource,)))).resources
+    assert altered.error_code is code
+    assert altered.error_message
+
+
+async def test_a_kafka_client_sees_no_value_of_a_time_in_ms_until_it_is_set(world, handler):
+    def values():
+        keys = ("log.retention.hours", "log.retention.ms", "log.roll.ms")
+        resource = DescribeConfigsResource(resource_type=BROKER, resource_name="1", configuration_keys=keys)
+        (found,) = handler.describe(KAFKA_CLIENT, DescribeConfigs(resources=(resource,))).resources
+        return [each.value for each in sorted(found.configs, key=lambda each: each.name)]
+
+    assert values() == ["168", None, None]
+    world.consensus.elect(1)
+    await world.until(lambda: world.controller.active)
+    assert await alter(handler, BROKER, "", "log.retention.ms", "6") is ErrorCode.NONE
+    assert values() == ["168", "6", None]
+
+
+@pytest.mark.parametrize(("value", "kind"), [("2147483647", ConfigType.INT), ("2147483648", ConfigType.LONG)])
+def test_a_kafka_client_sees_kafkas_type_if_the_value_fits(value, kind):
+    config = DescribedConfig(name="log.segment.bytes", value=value, source=4, config_type=ConfigType.LONG)
+    assert as_kafka_describes(config).config_type is kind
 
 
 async def test_nobody_to_decide_is_said_of_every_resource(world, handler):

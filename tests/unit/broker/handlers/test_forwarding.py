@@ -96,6 +96,19 @@ async def test_a_request_that_may_be_in_progress_is_not_repeated():
     assert await forwarded(Electing(1, delay_s=0.11), 0, timeout_ms=100) is ErrorCode.NOT_CONTROLLER
 
 
+@pytest.mark.parametrize("timeout_ms", [0, -1])
+async def test_a_kafka_client_without_a_timeout_gets_the_outcome(timeout_ms):
+    """The native protocol cannot carry a negative timeout to the controller."""
+    context = RequestContext(listener="PLAINTEXT", client_address="192.0.2.1:1", kafka_version=4)
+
+    async def ask(request, *, timeout_s, **_):
+        return request.timeout_ms, timeout_s
+
+    request = DeleteTopics(topics=(), timeout_ms=timeout_ms)
+    sent = await forwarding.forward(SimpleNamespace(ask=ask), context, request, timeout_ms=timeout_ms)
+    assert sent == (FORWARD_TIMEOUT_MAX_S * 1000, FORWARD_TIMEOUT_MAX_S)
+
+
 def test_patience_has_limits():
     assert patience_s(-1) == 0.1
     assert patience_s(2_000) == 2.0

@@ -101,6 +101,27 @@ async def test_without_a_controller_the_topic_has_no_leader_yet(world):
     assert topic.error_code is ErrorCode.LEADER_NOT_AVAILABLE
 
 
+@pytest.mark.parametrize(
+    ("refusal", "kafka_version", "code"),
+    [
+        (ErrorCode.INVALID_REPLICATION_FACTOR, 12, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION),
+        (ErrorCode.POLICY_VIOLATION, 12, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION),
+        (ErrorCode.TOPIC_AUTHORIZATION_FAILED, 12, ErrorCode.TOPIC_AUTHORIZATION_FAILED),
+        (ErrorCode.INVALID_REPLICATION_FACTOR, -1, ErrorCode.INVALID_REPLICATION_FACTOR),
+    ],
+)
+async def test_a_kafka_client_takes_a_topic_that_cannot_be_made_for_unknown(
+    office, monkeypatch, refusal, kafka_version, code
+):
+    async def refuse(request, **_):
+        return request.refusal(refusal, "no")
+
+    monkeypatch.setattr(office.channel, "ask", refuse)
+    context = RequestContext(listener="PLAINTEXT", client_address="test", kafka_version=kafka_version)
+    response = await handler(office).metadata(context, Metadata(topics=("new",), allow_auto_topic_creation=True))
+    assert response.topics[0].error_code is code
+
+
 async def test_two_who_ask_at_once_make_one_topic(office):
     answers = await asyncio.gather(*[ask(office, "new") for _ in range(5)])
     assert len({answer.topics[0].topic_id for answer in answers}) == 1

@@ -81,7 +81,8 @@ def test_validate_only_changes_nothing(cluster):
     decision = decided(cluster, NewTopic(name="a", num_partitions=2), NewTopic(name="/"), validate_only=True)
     assert decision.commands == ()
     good, bad = decision.respond(cluster.image).topics
-    assert (good.error_code, good.num_partitions, good.topic_id) == (ErrorCode.NONE, 2, NO_TOPIC_ID)
+    assert (good.error_code, good.num_partitions) == (ErrorCode.NONE, 2)
+    assert good.topic_id not in (NO_TOPIC_ID, *cluster.image.topics)
     assert bad.error_code is ErrorCode.INVALID_TOPIC_EXCEPTION
 
 
