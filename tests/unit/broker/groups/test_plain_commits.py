@@ -129,6 +129,16 @@ async def test_every_version_is_plain_and_equal_on_both_ways(node, version):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("version", range(1, 11))
+async def test_a_negative_offset_and_a_retention_are_plain_in_every_version(node, version):
+    frames = [frame(offset, version=version, retention_time_ms=offset * -1_000) for offset in (-1, -2)]
+    assert await on_both_ways(node, b"".join(frames)) == 0
+    value = node.logged()[-1].value
+    assert value.offset == -2
+    assert value.expire_timestamp_ms == (value.commit_timestamp_ms + 2_000 if 2 <= version <= 4 else -1)
+
+
+@pytest.mark.long
 @pytest.mark.parametrize(
     "fields",
     [
@@ -139,7 +149,6 @@ async def test_every_version_is_plain_and_equal_on_both_ways(node, version):
         {"partitions": ()},
         {"partitions": (0,) * (OFFSETS_MAX + 1)},
         {"partitions": (0,) * 4, "metadata": "m" * (FRAME_MAX_BYTES // 4)},
-        {"offset": -1},
         {"metadata": "m" * 4097},
         {"generation_id_or_member_epoch": 1, "member_id": "stranger"},
     ],
