@@ -124,6 +124,9 @@ class ShareFetch(SessionStep):
             self.advance(group, worker, epoch)
             if worker.session_epoch and not self.renews:
                 answer |= await self._collect(client, worker, values, found, bool(batches))
+        elif self.mode >= NATIVE_MODE and answer["error"] == "UNKNOWN_SERVER_ERROR":
+            worker.reads = reads  # the session has taken the request
+            self.advance(group, worker, epoch)
         return answer | await records_at_rest(client, self.group, has_released=epoch == -1)
 
     async def _collect(
