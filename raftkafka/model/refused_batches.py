@@ -7,9 +7,11 @@ on once, so a producer that has given up the refused batch learns of the gap at 
 from __future__ import annotations
 
 from struct import Struct
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, Protocol
 
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.ids import TopicId
+from raftkafka.model.topics import absent_id
 
 BATCHES_MAX: Final = 10_000
 """The most batches that are remembered. The oldest is forgotten first."""
@@ -20,22 +22,32 @@ _SEQUENCES: Final = 1 << 31
 
 
 class BatchStart(NamedTuple):
-    """It names no topic, because a topic that this node does not know yet has no id."""
-
-    partition: int
     producer_id: int
     epoch: int
     sequence: int
 
 
-def start_of(partition: int, records: memoryview, *, of_next: bool = False) -> BatchStart | None:
-    """Where the batch, or the one behind it, begins. None unless its producer is idempotent."""
-    if len(records) < NUMBERS_BYTES:
+class Row(Protocol):
+    """A row of a Produce request."""
+
+    @property
+    def topic_id(self) -> TopicId: ...
+
+    @property
+    def partition(self) -> int: ...
+
+    @property
+    def records(self) -> memoryview: ...
+
+
+def start_of(row: Row, *, of_next: bool = False) -> BatchStart | None:
+    """Where the row's batch, or the one behind it, begins. None unless its producer is idempotent."""
+    if len(row.records) < NUMBERS_BYTES:
         return None
-    last_delta, producer_id, epoch, sequence = _NUMBERS.unpack_from(records)
+    last_delta, producer_id, epoch, sequence = _NUMBERS.unpack_from(row.records)
     if producer_id < 0:
         return None
-    return BatchStart(partition, producer_id, epoch, (sequence + last_delta + 1) % _SEQUENCES if of_next else sequence)
+    return BatchStart(producer_id, epoch, (sequence + last_delta + 1) % _SEQUENCES if of_next else sequence)
 
 
 class RefusedBatches:
@@ -44,16 +56,22 @@ class RefusedBatches:
     __slots__ = ("behind",)
 
     def __init__(self) -> None:
-        self.behind: dict[BatchStart, ErrorCode] = {}
+        self.behind: dict[tuple[TopicId, int, BatchStart], ErrorCode] = {}
         """For the batch behind each refused one, the error of that one."""
 
-    def note(self, partition: int, records: memoryview, code: ErrorCode) -> None:
-        """A batch is refused with `code`, and was not appended."""
-        if (start := start_of(partition, records, of_next=True)) is None:
+    def note(self, row: Row, code: ErrorCode) -> None:
+        """A row is refused with `code`, and was not appended."""
+        if (start := start_of(row, of_next=True)) is None:
             return
-        self.behind.pop(start, None)
+        key = row.topic_id, row.partition, start
+        self.behind.pop(key, None)
         # librdkafka does not retry CORRUPT_MESSAGE, so that code would cost it the sound batches too.
         if code.retriable and code is not ErrorCode.CORRUPT_MESSAGE:
-            self.behind[start] = code
+            self.behind[key] = code
             if len(self.behind) > BATCHES_MAX:
                 del self.behind[next(iter(self.behind))]
+
+    def take(self, topic: str, row: Row, start: BatchStart) -> ErrorCode | None:
+        """The error of the batch before this row's, if it was refused. This node may not have known the topic then."""
+        code = self.behind.pop((absent_id(topic), row.partition, start), None)
+        return self.behind.pop((row.topic_id, row.partition, start), code)

@@ -54,7 +54,7 @@ def _produce_partly(access: Access, request: Produce, proceed: Proceed) -> Outco
     if request.acks:
         for row in sliced_rows(request.partitions):
             if access.topic_name(row.topic_id) is None:
-                access.context.refused_batches.note(row.partition, row.records, ErrorCode.UNKNOWN_TOPIC_ID)
+                access.context.refused_batches.note(row, ErrorCode.UNKNOWN_TOPIC_ID)
         return _produce_rows(access, request, proceed)
     allowed = tuple(
         [each for each in sliced_rows(request.partitions) if access.why_not_topic(_WRITE, each.topic_id) is _NONE]

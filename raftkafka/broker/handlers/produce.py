@@ -131,7 +131,7 @@ class ProduceHandler:
         state = self._store.image.partition(key)
         if state is None and code is ErrorCode.NOT_LEADER_OR_FOLLOWER:
             code = ErrorCode.UNKNOWN_TOPIC_ID
-        context.refused_batches.note(wanted.partition, wanted.records, code)
+        context.refused_batches.note(wanted, code)
         response = ProducePartitionResponse(
             topic_id=key.topic_id, partition=key.partition, error_code=code, error_message=error.message
         )
@@ -154,14 +154,14 @@ def _check_batch_before(
     context: RequestContext, wanted: ProducePartition, partition: Partition, needs_isr: bool
 ) -> None:
     """Raise the error of the producer's previous batch, if that was refused for a passing reason and is not in the log."""
-    if (start := start_of(wanted.partition, wanted.records)) is None:
+    if (start := start_of(wanted)) is None:
         return
     check_writer(partition.appender, wanted.leader_epoch, needs_isr, True)
-    code, numbers = context.refused_batches.behind.pop(start, None), start[1:]
-    if numbers in partition.behind_uncommitted:
-        partition.behind_uncommitted.remove(numbers)
+    code = context.refused_batches.take(partition.topic, wanted, start)
+    if start in partition.behind_uncommitted:
+        partition.behind_uncommitted.remove(start)
         code = code or ErrorCode.NOT_LEADER_OR_FOLLOWER
-    if code is not None and partition.log.producers.lacks_batch_before(*numbers):
+    if code is not None and partition.log.producers.lacks_batch_before(*start):
         raise ApiError(code, "the producer's previous batch was refused with this error, and must come first")
 
 

@@ -135,7 +135,7 @@ class Injection:
     def _produce(self, context: RequestContext, request: Produce, rule: Rule) -> Outcome:
         def why_not(row: ProducePartition) -> ErrorCode:
             if code := self._error(rule, row):
-                context.refused_batches.note(row.partition, row.records, code)
+                context.refused_batches.note(row, code)
             if not request.acks:
                 context.unanswered = context.unanswered or code
             return code

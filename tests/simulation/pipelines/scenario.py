@@ -59,12 +59,14 @@ class Pipelines(Feature):
             self.world.history.idempotent.add(name)
             self.run.background(producer.run())
             until = self.world.loop.now + random.uniform(0, 2 * PRODUCER_LIFE_S)
+            in_step = random.random() < 0.3  # then its partitions have the same sequence numbers
             while self.world.loop.now < until:
-                queue = random.choice(producer.queues)
-                for _ in range(random.randint(1, 2 * IN_FLIGHT_MAX) - len(queue.batches)):
-                    padding = b"." * random.choice([0, 50, 500])
-                    queue.add([b"%s-%06d%s" % (name, each, padding) for each in islice(numbers, random.randint(1, 3))])
-                await asyncio.sleep(random.expovariate(10))
+                queues = producer.queues if in_step else [random.choice(producer.queues)]
+                for _ in range(random.randint(1, 2 * IN_FLIGHT_MAX) - max(len(each.batches) for each in queues)):
+                    size, padding = random.randint(1, 3), b"." * random.choice([0, 50, 500])
+                    for queue in queues:
+                        queue.add([b"%s-%06d%s" % (name, each, padding) for each in islice(numbers, size)])
+                await asyncio.sleep(random.expovariate(10 / len(queues)))
 
     async def calm(self) -> None:
         self._writing.cancel()

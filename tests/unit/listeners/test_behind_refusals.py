@@ -1,6 +1,7 @@
 """The batches in flight behind a passing refusal get its error, on the plain and on the general way (I8)."""
 
 import errno
+from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
@@ -9,8 +10,8 @@ from raftkafka.adapters.disk import os_file
 from raftkafka.model import refused_batches
 from raftkafka.model.errors import ErrorCode
 from raftkafka.record.build import encode_values
-from tests.support.partitions.leading_node import files_up_to, lead, next_state, running
-from tests.support.partitions.plain_frames import Client, frame
+from tests.support.partitions.leading_node import files_up_to, lead, next_state, row, running
+from tests.support.partitions.plain_frames import Client, Orders, frame
 from tests.support.partitions.random_batches import NOW_MS
 
 E = ErrorCode
@@ -24,8 +25,8 @@ def numbered(batch, *, epoch=0, first=0, producer_id=7, size=1):
     return encode_values([bytes(size)] * RECORDS, timestamp_ms=NOW_MS, **numbers)
 
 
-async def codes(client, *batches, partition=0, acks=-1, name="orders", **numbers):
-    await client.send(*[frame([(partition, numbered(each, **numbers))], acks=acks, name=name) for each in batches])
+async def codes(client, *batches, partition=0, acks=-1, **numbers):
+    await client.send(*[frame([(partition, numbered(each, **numbers))], acks=acks) for each in batches])
     return [code for [(code, _)] in client.rows()]
 
 
@@ -95,7 +96,8 @@ async def test_no_batch_overtakes_a_producers_first(client, fault, producer):
 
 
 async def test_no_batch_overtakes_one_for_a_topic_that_the_node_did_not_know(client):
-    assert await codes(client, 0, name="unknown") == [E.UNKNOWN_TOPIC_OR_PARTITION]
+    with patch.object(Orders, "topic_id", return_value=None):
+        assert await codes(client, 0) == [E.UNKNOWN_TOPIC_OR_PARTITION]
     assert all(E(code).retriable for code in await codes(client, 1))
     assert await codes(client, 0, 1) == [E.NONE] * 2
 
@@ -156,9 +158,18 @@ async def test_a_leader_that_returns_without_an_uncommitted_batch_asks_for_it(cl
     assert await codes(client, 1, 2, 3) == [E.NONE] * 3
 
 
+def test_topics_that_a_producer_writes_in_step_each_pass_their_refusal_on():
+    refused = refused_batches.RefusedBatches()
+    first, second = [[replace(row(0, numbered(batch)), topic_id=each) for each in (b"a", b"b")] for batch in (0, 1)]
+    refused.note(first[0], E.NOT_ENOUGH_REPLICAS)
+    refused.note(first[1], E.KAFKA_STORAGE_ERROR)
+    found = [refused.take("orders", each, refused_batches.start_of(each)) for each in second]
+    assert found == [E.NOT_ENOUGH_REPLICAS, E.KAFKA_STORAGE_ERROR]
+
+
 def test_a_connection_remembers_a_limited_number_of_refusals(monkeypatch):
     monkeypatch.setattr(refused_batches, "BATCHES_MAX", 2)
     refused = refused_batches.RefusedBatches()
     for partition in range(3):
-        refused.note(partition, memoryview(numbered(0)), E.NOT_ENOUGH_REPLICAS)
-    assert [each.partition for each in refused.behind] == [1, 2]
+        refused.note(row(partition, numbered(0)), E.NOT_ENOUGH_REPLICAS)
+    assert [partition for _, partition, _ in refused.behind] == [1, 2]
