@@ -43,6 +43,7 @@ class Client(NullProbe):
         clock = SimpleNamespace(now_ms=lambda: NOW_MS)
         self.checking = CheckingProduce(node.handler, replicas=node.replicas, clock=clock)
         image = SimpleNamespace(topic_ids={"orders": TOPIC_ID}, topics={TOPIC_ID: SimpleNamespace(name="orders")})
+        self.image = image
         services = SimpleNamespace(
             store=SimpleNamespace(image=image),
             replicas=node.replicas,

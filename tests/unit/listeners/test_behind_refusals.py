@@ -96,7 +96,7 @@ async def test_no_batch_overtakes_a_producers_first(client, fault, producer):
 
 
 async def test_no_batch_overtakes_one_for_a_topic_that_the_node_did_not_know(client):
-    with patch.object(Orders, "topic_id", return_value=None):
+    with patch.object(Orders, "topic_id", return_value=None), patch.dict(client.image.topic_ids, clear=True):
         assert await codes(client, 0) == [E.UNKNOWN_TOPIC_OR_PARTITION]
     assert all(E(code).retriable for code in await codes(client, 1))
     assert await codes(client, 0, 1) == [E.NONE] * 2
