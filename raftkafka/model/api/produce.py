@@ -70,7 +70,8 @@ class ProducePartitionResponse:
 
     Batches that are already in the log are not appended again. They get their original response; with `acks=all`, the
     broker responds once the batches are committed. A producer id that is new to the partition may start at any sequence
-    number.
+    number. But the batch behind one that got a retriable error on this connection gets that error too, once, unless the
+    log has the earlier batch by then.
     """
 
     topic_id: TopicId

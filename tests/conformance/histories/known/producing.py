@@ -7,6 +7,13 @@ from tests.conformance.histories.known.entry import Known
 
 KNOWN: Final = (
     Known(
+        "batches behind a refused one",
+        "If an idempotent producer's batch gets a retriable error, the batches in flight behind it "
+        "[get the same error](../design/produce.md#behind-a-refusal). Kafka sends OUT_OF_ORDER_SEQUENCE_NUMBER, or appends "
+        "them if the partition does not know the producer.",
+        "librdkafka would fail its transaction, store records twice, or take the refused batch for written.",
+    ),
+    Known(
         "ListTransactions",
         "Only versions 0 and 1 are supported, so the broker cannot filter ids by pattern.",
         "The `kafka-transactions.sh` that [comes with raftkafka](scripts.md) applies `--transactional-id-pattern` on the "
