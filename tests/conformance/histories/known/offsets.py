@@ -19,6 +19,13 @@ KNOWN: Final = (
         "kafka-go's admin client asks for one day in every commit, and the group would then lose its offsets.",
     ),
     Known(
+        "records of `__consumer_offsets`",
+        "A tool that reads this topic sees -1 for every negative offset, and no time of expiry. OffsetFetch reports the offset "
+        "as it was committed.",
+        "Release 0.6.0 would pass an offset below -1 to native clients, which stop on it. Kafka's record with a time of "
+        "expiry has no topic id, so it could outlive its topic.",
+    ),
+    Known(
         "OffsetCommit to an unknown group",
         "A member's commit fails with ILLEGAL_GENERATION in every version. Kafka sends GROUP_ID_NOT_FOUND from version 9 on.",
         "ILLEGAL_GENERATION makes a consumer join again, while GROUP_ID_NOT_FOUND ends it.",
