@@ -69,7 +69,6 @@ _GONE: Final = ("OFFSET_OUT_OF_RANGE", -1, -1, -1, None)
 EXPECTED: Final = (
     Expected("tiered storage: internal topics", "new_topics", "create _schemas", "INVALID_CONFIG", "NONE"),
     Expected(_DELETED, "two_tiers", "deleted below -1, .*: list -3", NONE, found(42, 42)),
-    Expected(_DELETED, "transactions", "open, committed: list -3", found(9, 600), NONE),
     Expected(_NEWEST, "unordered_times", "newest is remote, .*: list -3", found(10, 90), found(38, 62)),
     Expected(_NEWEST, "transactions", "(all remote|deleted), .*: list -3", found(19, 600), NONE),
     Expected(_NEWEST, "retention_by_time", "(the idle .*|400 minutes), .*: list -3", found(29, 290), NONE),

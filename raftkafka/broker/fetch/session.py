@@ -178,7 +178,8 @@ class FetchSession:
                     row.topic = topic.name
             else:
                 is_tiered = self.is_follower and row.partition is not None and row.partition.log.config.is_tiered
-                if (is_tiered and asked == row.asked) or asked.current_leader_epoch != row.asked.current_leader_epoch:
+                has_new_epoch = asked.current_leader_epoch != row.asked.current_leader_epoch
+                if (is_tiered and asked == row.asked) or (has_new_epoch and self.topics is Topics.NATIVE_IDS):
                     # A follower drops responses while it waits for the store, and those for an older epoch.
                     row.sent_watermark = NO_OFFSET
                 row.asked = asked
@@ -219,12 +220,15 @@ class FetchSession:
                 self._rebind(row, image.topic_ids.get(name) or absent_id(name), name)
 
     def _rebind(self, old: FetchRow, topic_id: TopicId, name: str) -> None:
-        """The row keeps its fetch offset, as in Kafka."""
+        """The row keeps its fetch offset and what the client was told, as in Kafka."""
         if topic_id != old.key.topic_id:
             self.forget(old.key)
             key = TopicIdPartition(topic_id, old.key.partition)
             asked = replace(old.asked, topic_id=topic_id)
-            row = self.rows.setdefault(key, FetchRow(session=self, key=key, asked=asked))
+            new = FetchRow(
+                session=self, key=key, asked=asked, sent_watermark=old.sent_watermark, sent_log_start=old.sent_log_start
+            )
+            row = self.rows.setdefault(key, new)
             row.topic = name
             self.due[row] = None
 

@@ -28,7 +28,7 @@ from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.turns import in_reserved_slices, in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
-from raftkafka.model.api.fetch import Fetch, FetchResponse
+from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.consumer_pace import ConsumerPace, is_librdkafka
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -76,6 +76,8 @@ class FetchHandler:
     def __call__(self, context: RequestContext, request: Fetch) -> FetchResponse | Pending[FetchResponse]:
         if request.replica_id != NO_NODE:
             refused = self._why_no_replica(context, request)
+            if refused is not ErrorCode.NONE and context.kafka_version >= 0:
+                return FetchResponse(partitions=tuple([_unauthorized(each) for each in sliced(request.partitions)]))
             if refused is not ErrorCode.NONE:
                 return FetchResponse(error_code=refused, partitions=())
         now = self._now()
@@ -181,6 +183,12 @@ class FetchHandler:
         """Whether a replica's fetch comes from that node in its present incarnation. It writes no audit log."""
         broker = self.checks.store.image.brokers.get(request.replica_id)
         return context.node_id == request.replica_id and (broker is None or request.replica_epoch >= broker.epoch)
+
+
+def _unauthorized(wanted: FetchPartition) -> FetchPartitionResponse:
+    """Kafka's answer to a client that poses as a replica."""
+    code = ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    return FetchPartitionResponse(topic_id=wanted.topic_id, partition=wanted.partition, error_code=code)
 
 
 def _look_at(rows: Sequence[FetchRow], session: FetchSession, request: Fetch) -> None:

@@ -10,7 +10,7 @@ from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
@@ -47,11 +47,29 @@ _PLACES: Final = frozenset({api.EARLIEST, api.EARLIEST_LOCAL, api.LATEST_TIERED,
 _row: Final = constructor_of(api.ListOffsetsPartitionResponse)
 
 
+class _Visible(NamedTuple):
+    """What a client may find by time. `is_final` is false while an earlier leader may have served records above `end`."""
+
+    end: Offset
+    is_final: bool
+    otherwise: Found | None = None
+
+    def of(self, found: Found | None) -> Found | None:
+        """Raises ApiError (OFFSET_NOT_AVAILABLE) if the answer is not known yet."""
+        found = found or self.otherwise
+        if found is not None and found[1] < self.end:
+            return found
+        if not self.is_final:
+            raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
+        return None
+
+
 class _RemoteSearchError(Exception):
     """The answer may lie in the object store. `local` is what the log has, and `end` where the search there ends."""
 
-    def __init__(self, partition: Partition, local: Found | None, end: Offset) -> None:
+    def __init__(self, partition: Partition, local: Found | None, end: Offset, visible: _Visible) -> None:
         self.partition, self.local, self.end = partition, local, min(end, partition.log.log_start_offset)
+        self.visible = visible
 
 
 class OffsetsHandler:
@@ -65,7 +83,7 @@ class OffsetsHandler:
         self, context: RequestContext, request: api.ListOffsets
     ) -> api.ListOffsetsResponse | Awaitable[api.ListOffsetsResponse]:
         replica = request.replica_id != NO_NODE and request.replica_id == context.node_id
-        find = partial(self._list_one, replica, request.isolation_level == READ_COMMITTED)
+        find = partial(self._list_one, replica, request.isolation_level == READ_COMMITTED, context.is_native)
         rows: list[api.ListOffsetsPartitionResponse] = []
         try:
             with only_light({}):
@@ -107,7 +125,10 @@ class OffsetsHandler:
             is_late = False  # after one timeout, the other rows must not add theirs
             for at, search in waiting:
                 wanted = request.partitions[at]
-                rows[at] = _refusal(wanted, _TIMED_OUT) if is_late else await _search_remote(wanted, search)
+                row = _refusal(wanted, _TIMED_OUT) if is_late else await _search_remote(wanted, search)
+                if row is None:
+                    (row,) = (await self._list_rest(replace(request, partitions=(wanted,)), find, [])).partitions
+                rows[at] = row
                 is_late = rows[at].error_code is _TIMED_OUT
                 await sleep(0)
 
@@ -115,13 +136,13 @@ class OffsetsHandler:
         return api.ListOffsetsResponse(partitions=tuple(rows))
 
     def _list_one(
-        self, replica: bool, committed: bool, wanted: api.ListOffsetsPartition
+        self, replica: bool, committed: bool, is_native: bool, wanted: api.ListOffsetsPartition
     ) -> api.ListOffsetsPartitionResponse:
         if wanted.timestamp >= 0 or wanted.timestamp == api.MAX_TIMESTAMP:
             pause()  # only a search reads the disk, so the other rows share their yield points
         while (partition := self._replicas.find((wanted.topic_id, wanted.partition))) is not None:
             try:
-                return _find(partition, wanted, replica, committed)
+                return _find(partition, wanted, replica, committed, is_native)
             except LogChangedError:
                 continue
             except ApiError as error:
@@ -202,25 +223,31 @@ class OffsetsHandler:
 
 
 def _find(
-    partition: Partition, wanted: api.ListOffsetsPartition, replica: bool, committed: bool
+    partition: Partition, wanted: api.ListOffsetsPartition, replica: bool, committed: bool, is_native: bool
 ) -> api.ListOffsetsPartitionResponse:
     state = partition.appender
     append_rules.check_leader(state, wanted.current_leader_epoch)
     if wanted.timestamp in _PLACES:
         return _found(wanted, (NO_TIMESTAMP, *_place(partition, wanted.timestamp)))
     assert state.leader is not None
-    if replica:
-        end = partition.log.log_end_offset
-    elif state.leader.hw_serves_consumers():
-        end = partition.last_stable_offset if committed else state.high_watermark
-    else:
+    is_final = replica or state.leader.hw_serves_consumers()
+    if not is_final and (wanted.timestamp == api.LATEST or state.leader.is_hidden):
         raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
+    end = (
+        partition.log.log_end_offset if replica else partition.last_stable_offset if committed else state.high_watermark
+    )
     if wanted.timestamp != api.LATEST:
-        return _found(wanted, _search(partition, wanted, end))
+        # An earlier leader may have served any record of the log.
+        searched, visible = end if is_final else partition.log.log_end_offset, _Visible(end, is_final)
+        if wanted.timestamp == api.MAX_TIMESTAMP and not is_native:
+            # Kafka also considers open transactions, and names the first record if none has a timestamp.
+            searched = max(searched, state.high_watermark)
+            visible = visible._replace(otherwise=(NO_TIMESTAMP, *_place(partition, api.EARLIEST)))
+        return _found(wanted, _search(partition, wanted, searched, visible))
     return _row(topic_id=wanted.topic_id, partition=wanted.partition, offset=end, leader_epoch=state.leader_epoch)
 
 
-def _search(partition: Partition, wanted: api.ListOffsetsPartition, end: Offset) -> Found | None:
+def _search(partition: Partition, wanted: api.ListOffsetsPartition, end: Offset, visible: _Visible) -> Found | None:
     """Find a record below `end` by its time. May pause."""
     log = partition.log
     if wanted.timestamp == api.MAX_TIMESTAMP:
@@ -233,8 +260,8 @@ def _search(partition: Partition, wanted: api.ListOffsetsPartition, end: Offset)
     if found is not None and found[1] < log.log_start_offset:
         raise LogChangedError
     if partition.is_remote(partition.head.start) and partition.head.max_timestamp >= wanted.timestamp:
-        raise _RemoteSearchError(partition, found, end)
-    return found
+        raise _RemoteSearchError(partition, found, end, visible)
+    return visible.of(found)
 
 
 def _place(partition: Partition, which: int) -> tuple[Offset, LeaderEpoch]:
@@ -264,17 +291,18 @@ def _refusal(wanted: api.ListOffsetsPartition, code: ErrorCode) -> api.ListOffse
 
 async def _search_remote(
     wanted: api.ListOffsetsPartition, search: _RemoteSearchError
-) -> api.ListOffsetsPartitionResponse:
+) -> api.ListOffsetsPartitionResponse | None:
+    """None if the record that was found has been deleted meanwhile."""
     partition, local = search.partition, search.local
     floor_ms = local[0] if local is not None and wanted.timestamp == api.MAX_TIMESTAMP else -1
     try:
         found = await partition.remote_tier().find(partition, wanted.timestamp, end=search.end, floor_ms=floor_ms)
         partition.check_leader(wanted.current_leader_epoch)
         if (found := found or local) is not None and found[1] < partition.earliest_offset:
-            raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)  # it was deleted meanwhile, and the client asks again
+            return None
+        return _found(wanted, search.visible.of(found))
     except ApiError as error:
         return _refusal(wanted, error.code)
-    return _found(wanted, found)
 
 
 def routes(services: Services) -> Routes:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import zlib
+from math import inf
 from typing import Final
 
 from tests.conformance.histories.batches import batch
@@ -29,9 +30,12 @@ def _lookup(found: Difference, log: Log) -> Answer:
     """The first readable record that has at least the wanted time, or the largest."""
     times, wanted = log.times(committed=found.step.committed), found.step.time
     if wanted == LARGEST_TIME:
+        every = log.times(committed=False).values()
         if NOW in times.values():
             return about(found.place, {"offset": None, "time": NOW, "leader_epoch": 0})
-        wanted = max(times.values(), default=0)
+        if not every and log.start < log.visible_end(committed=found.step.committed):
+            return about(found.place, {"offset": log.start, "time": "none", "leader_epoch": 0})
+        wanted = inf if NOW in every else max(every, default=0)
     offset = next((at for at, time in times.items() if time == NOW or time >= wanted), -1)
     epoch = 0 if offset >= 0 and found.step.version >= 4 else -1
     return about(found.place, {"offset": offset, "time": times.get(offset, "none"), "leader_epoch": epoch})
@@ -79,9 +83,9 @@ def append_time_attribute(found: Difference) -> Predictions:
 
 @predicts("ListOffsets")
 def largest_time_of_no_record(found: Difference) -> Predictions:
-    """Some record of the log is deleted, is not stable or has no time."""
+    """Some record of the log is deleted."""
     log = _log(found) if found.step.time == LARGEST_TIME else None
-    if log and len(log.times(committed=found.step.committed)) < log.end:
+    if log and log.start:
         yield _lookup(found, log)
 
 
@@ -95,30 +99,4 @@ def stable_offset_at_log_start(found: Difference) -> Predictions:
 @predicts("Fetch")
 def fetch_as_follower(found: Difference) -> Predictions:
     if found.step.as_follower:
-        yield {"error": "CLUSTER_AUTHORIZATION_FAILED"}
-
-
-@predicts("Fetch")
-def partition_without_news(found: Difference) -> Predictions:
-    """Kafka leaves the partition out. Its leader epoch or its topic has changed since the session last showed it."""
-    step = found.step
-    if step.session is None or f"{found.subject} error" in found.kafkas_answer:
-        return
-    logs, epoch, shown = Logs(), None, None
-    for earlier, answer in found.our_past:
-        logs.apply(earlier, answer)
-        if earlier.api == "Fetch" and (earlier.session, earlier.by_operator) == (step.session, step.by_operator):
-            is_named = found.place in earlier.places and answer.get("has_session")
-            epoch = (
-                earlier.leader_epoch
-                if is_named and (f"{found.subject} error" in answer or not earlier.id_age)
-                else epoch
-            )
-            shown = (
-                logs.labeled(found.place) if answer.get("has_session") and f"{found.subject} error" in answer else shown
-            )
-    is_new_topic = step.version < 13 and shown != logs.labeled(found.place)
-    is_new_epoch = found.place in step.places and epoch != step.leader_epoch
-    if shown and (is_new_topic or is_new_epoch) and (log := logs.get(found.place)):
-        offsets = {"start": log.start, "stable": log.visible_end(committed=True), "end": log.end}
-        yield about(found.subject, {"error": "NONE", "batches": []} | offsets)
+        yield {"error": "TOPIC_AUTHORIZATION_FAILED"}

@@ -14,16 +14,34 @@ KNOWN: Final = (
     ),
     Known(
         "compaction: empty batches",
-        "The first batch of a leader epoch stays as an empty batch. A consumer gets an empty batch only if its producer "
-        "has not expired, or if the response ends with it. The list of aborted transactions names a transaction until its "
+        "The first batch of a leader epoch stays as an empty batch. A fetch [passes empty batches](../design/fetch.md#empty-batches), "
+        "and its first batch with records may exceed the limits. The list of aborted transactions names a transaction until its "
         "marker is removed, and Kafka's until its last batch is.",
-        "Replicas find the leader epochs in the batches, and kafka-go fails at two empty batches in a row.",
+        "Replicas find where their logs diverge by the epochs in the batches. At empty batches, KafkaJS stalls and kafka-go "
+        "repeats records.",
+    ),
+    Known(
+        "Fetch from a new leader",
+        "Until its followers have caught up, it reports the start of its epoch as the high watermark. Kafka reports the "
+        "lower one that it has.",
+        "A consumer that reads to the end would stop before records that the previous leader has acknowledged.",
+    ),
+    Known(
+        "Fetch from a follower",
+        "Without `client.rack`, it fails with NOT_LEADER_OR_FOLLOWER. Kafka serves it from version 11.",
+        "A consumer with old metadata would stay with a former leader that may get no more records.",
+    ),
+    Known(
+        "DeleteRecords while a replica is down",
+        "The response also waits for a replica that is down but could be elected, and may be REQUEST_TIMED_OUT. Kafka "
+        "waits only for live replicas.",
+        "That replica would serve the deleted records again.",
     ),
     Known(
         "Fetch with a replica id",
-        "A client's request fails with CLUSTER_AUTHORIZATION_FAILED, whatever its permissions. Kafka serves a client that has "
-        "CLUSTER_ACTION on the cluster, and sends others TOPIC_AUTHORIZATION_FAILED.",
-        "Only nodes replicate, and they authenticate with the cluster secret.",
+        "A client's request fails with TOPIC_AUTHORIZATION_FAILED, whatever its permissions. Kafka serves a client that has "
+        "CLUSTER_ACTION on the cluster.",
+        "A false follower could move the high watermark. Nodes authenticate with the cluster secret.",
         reads.fetch_as_follower,
         is_about_rights=True,
     ),
@@ -35,21 +53,13 @@ KNOWN: Final = (
     Known(
         "last stable offset",
         "It is never below the log start, even if DeleteRecords has removed the beginning of an open transaction.",
-        "A `read_committed` consumer that seeks to the end would be out of range.",
+        "A `read_committed` consumer that seeks to the end would be out of range, and its reset could repeat records.",
         reads.stable_offset_at_log_start,
     ),
     Known(
-        "fetch sessions",
-        "The next response has a partition even if nothing is new, after the client has changed its leader epoch or the topic "
-        "was created again.",
-        "The high watermark that the client knows is from another epoch or topic.",
-        reads.partition_without_news,
-    ),
-    Known(
         "ListOffsets for the largest timestamp",
-        "The lookup considers only records that have a timestamp and that the client may read. Kafka can return a deleted "
-        "record, and returns nothing to a `read_committed` client if the newest record is above the last stable offset.",
-        "The client can fetch the offset that it gets.",
+        "The lookup considers only records that are not deleted. Kafka can return a deleted record.",
+        "A consumer that seeks there would be out of range, and its reset could skip records.",
         reads.largest_time_of_no_record,
     ),
     Known(

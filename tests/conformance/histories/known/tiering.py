@@ -13,17 +13,17 @@ KNOWN: Final = (
     Known(
         "tiered storage: largest timestamp",
         "ListOffsets for the largest timestamp (-3) considers both tiers. Kafka considers only local records.",
-        "The answer must not depend on where a record is stored.",
+        "Kafka's answer depends on when it removes local segments.",
     ),
     Known(
         "tiered storage: last uploaded offset",
         "ListOffsets -5 returns -1 once all uploaded records are deleted. Kafka still returns the last one.",
-        "The client can fetch the offset that it gets.",
+        "A consumer that seeks there would be out of range, and its reset could skip records.",
     ),
     Known(
         "tiered storage: missing objects",
         "A read that needs a missing or damaged object fails with KAFKA_STORAGE_ERROR. Kafka answers UNKNOWN_SERVER_ERROR.",
-        "Clients retry this error, and go on when the object is back.",
+        "Clients retry this error, and go on when the object is back. KafkaJS stops at Kafka's.",
     ),
     Known(
         "tiered storage: switching on again",
@@ -52,6 +52,6 @@ KNOWN: Final = (
         "tiered storage: timeouts",
         "`remote.fetch.max.wait.ms` and `remote.list.offsets.request.timeout.ms` change only with a restart, and the "
         "timeout in a ListOffsets request has no effect.",
-        "A lookup ends when the client closes its connection.",
+        "Neither is implemented. A lookup ends when the client closes its connection.",
     ),
 )

@@ -238,6 +238,8 @@ async def test_only_a_node_fetches_as_a_replica_and_only_as_itself(world, shared
     world.send(shared, acks=1)
     answer = world.ask(shared, 1, follower=2, node=node)
     assert (answer.error_code, answer.partitions) == (ErrorCode.CLUSTER_AUTHORIZATION_FAILED, ())
+    entry = only(world.ask(shared, 1, follower=2, node=node, context=kafka_client()))
+    assert (entry.error_code, entry.high_watermark) == (ErrorCode.TOPIC_AUTHORIZATION_FAILED, -1)
     assert shared.high_watermark == 0
 
 

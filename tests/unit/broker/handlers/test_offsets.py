@@ -94,6 +94,30 @@ async def test_a_new_leader_does_not_name_an_end_that_may_go_back(world, shared)
     assert listed(world, shared, EARLIEST).error_code is ErrorCode.NONE
 
 
+async def test_a_new_leader_finds_committed_records_by_time_but_denies_no_others(world, shared):
+    world.set_leader(shared.topic_partition, 2)
+    world.set_leader(shared.topic_partition, 1)
+    assert listed(world, shared, 1_500).offset == 1
+    for timestamp in (2_500, 9_000, MAX_TIMESTAMP):
+        assert listed(world, shared, timestamp).error_code is ErrorCode.OFFSET_NOT_AVAILABLE
+    shared.leader.set_hidden(True)
+    assert listed(world, shared, 1_500).error_code is ErrorCode.OFFSET_NOT_AVAILABLE
+
+
+async def test_a_search_begins_again_if_its_record_is_deleted_while_the_store_is_searched(world, shared):
+    async def find(partition, timestamp_ms, *, end, floor_ms):
+        set_head(partition, Head(start=1, end=1))
+        return 1_000, 0, 0
+
+    shared.head, shared.remote = Head(manifest="m", end=1, max_timestamp=1_000), SimpleNamespace(find=find)
+    shared.appender.log_start_offset = shared.appender.tier_end = 1
+    row = ListOffsetsPartition(topic_id=shared.topic_partition.topic_id, partition=0, timestamp=0)
+    handler = OffsetsHandler(replicas=world.replicas, store=world.store)
+    context = RequestContext(listener="PLAINTEXT", client_address="test")
+    (answer,) = (await handler.list_offsets(context, ListOffsets(partitions=(row,)))).partitions
+    assert (answer.error_code, answer.offset) == (ErrorCode.NONE, 1)
+
+
 async def test_damage_found_by_a_search_takes_the_replica_offline(world, shared, monkeypatch):
     def damaged(*args, **kwargs):
         raise CorruptionError("bad bytes")
