@@ -28,6 +28,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
+from raftkafka.model.file_region import FileRegion
 from raftkafka.model.ids import NO_OFFSET, Offset
 from raftkafka.model.slices import sliced_sparsely
 from raftkafka.storage.read.log_reads import EmptyTail
@@ -128,7 +129,8 @@ class FetchAnswer:
 
     def _may_stall(self, row: FetchRow, read: ReadResult, end: Offset) -> bool:
         """Whether a consumer's read may not move it on, and `_read_again` must replace it."""
-        if read.first_offset < row.asked.fetch_offset and not isinstance(read.records, bytes | memoryview):
+        records: object = read.records
+        if read.first_offset < row.asked.fetch_offset and type(records) is FileRegion:
             return self._reader(row) is Reader.RECORDS_ONLY  # `with_end_marked` needs the bytes of a region.
         return read.next_offset < end and read.has_only_empty and not self._replica
 

@@ -86,6 +86,17 @@ async def test_only_committed_records_for_a_fast_consumer_stay_in_their_file(wor
             assert (records.file.read(records.position, records.size) if is_region else records) == expected
 
 
+async def test_kafka_go_gets_no_region_if_it_asks_within_a_batch(world, threads):
+    orders = await filled(world, "orders", 1)
+    world.send(orders, acks=1, records=world.batch(bytes(1_000), bytes(1_000)))
+    await world.until(lambda: orders.high_watermark == 8)
+    context = plain()
+    context.kafka_version = 10
+    await world.ask(orders, 0, context=context)
+    [row] = (await world.ask(orders, 7, context=context)).partitions
+    assert bytes(row.records) == stored(orders, 6)
+
+
 async def test_only_the_first_records_of_a_consumer_that_can_stream_are_limited(world, threads, monkeypatch):
     orders = await filled(world, "orders", 1)
     batch_bytes = len(stored(orders)) // 6
