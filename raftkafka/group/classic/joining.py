@@ -15,7 +15,9 @@ from raftkafka.model.ids import NO_MEMBER, MemberId
 NEW_MEMBER_JOIN_TIMEOUT_S: Final = 300.0
 """A new member that waits for its first generation may have disconnected and rejoined under another id (KAFKA-7610)."""
 PENDING_MAX: Final = 10_000
-"""Maximum members that have received an id but not yet joined with it."""
+"""Maximum members that have received an id but not yet joined with it. A further one displaces the oldest,
+whose client gets UNKNOWN_MEMBER_ID and asks again.
+"""
 
 _E: Final = ErrorCode
 _S: Final = GroupState
@@ -44,7 +46,10 @@ def join(
     elif not client.expects_id:
         _add(group, request, ticket, client, new_member_id, now=now)
     else:
-        group.deadlines.pending[new_member_id] = group.deadlines.watch(now.loop_s + request.session_timeout_ms / 1000)
+        pending = group.deadlines.pending
+        if len(pending) >= PENDING_MAX:
+            del pending[next(iter(pending))]
+        pending[new_member_id] = group.deadlines.watch(now.loop_s + request.session_timeout_ms / 1000)
         group.outbox.refuse_join(ticket, _E.MEMBER_ID_REQUIRED, new_member_id)
     group.complete_join_if_ready(now)
     return group.outbox.drained()
@@ -53,8 +58,7 @@ def join(
 def _why_not_join(group: ClassicMembership, request: JoinGroup) -> ErrorCode:
     if not group.limits.allows_session(request.session_timeout_ms):
         return _E.INVALID_SESSION_TIMEOUT
-    asks_for_id = request.member_id == NO_MEMBER and request.group_instance_id is None
-    if not _has_room_for(group, request.member_id) or (asks_for_id and len(group.deadlines.pending) >= PENDING_MAX):
+    if not _has_room_for(group, request.member_id):
         return _E.GROUP_MAX_SIZE_REACHED
     if group.state is _S.DEAD:
         return _E.COORDINATOR_NOT_AVAILABLE

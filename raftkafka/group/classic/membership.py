@@ -252,13 +252,15 @@ class ClassicMembership:
         member = self.members.get(member_id)
         if member is None or member.join is None or self.state is not _S.STABLE:
             return  # it waits for a rebalance by now, and is answered when that ends
-        if error is not _E.NONE:
-            self.outbox.drop_join(member, error)
-            self.prepare_rebalance(f"the return of {member_id} could not be stored: {error.name}", now)
-            return
         ticket = self.members.end_join(member)
         assert ticket is not None
         self.deadlines.renew_session(member, now)
+        if error is not _E.NONE:
+            # A rebalance could not be stored either, and would stop the other members. The client must not learn an
+            # id that the next coordinator may fence, so it joins again without one.
+            self.outbox.refuse_join(ticket, error, NO_MEMBER)
+            self.note(f"the return of {member_id} could not be stored: {error.name}", now)
+            return
         leader = replacement.hidden_behind or self.leader
         self.answer_join(member, ticket, leader=leader, skip_assignment=member_id == leader)
 

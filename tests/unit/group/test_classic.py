@@ -283,10 +283,13 @@ def test_a_full_group_takes_nobody_but_its_own():
 
 def test_ids_that_nobody_comes_back_for_are_bounded(group, monkeypatch):
     monkeypatch.setattr("raftkafka.group.classic.joining.PENDING_MAX", 2)
-    answers = [group.answers[group.join()].error_code for _ in range(3)]
-    assert answers == [E.MEMBER_ID_REQUIRED, E.MEMBER_ID_REQUIRED, E.GROUP_MAX_SIZE_REACHED]
-    group.advance(10)
-    assert group.answers[group.join()].error_code is E.MEMBER_ID_REQUIRED
+    answers = [group.answers[group.join()] for _ in range(3)]
+    assert [each.error_code for each in answers] == [E.MEMBER_ID_REQUIRED] * 3
+    oldest, *others = [each.member_id for each in answers]
+    assert group.answers[group.join(oldest)].error_code is E.UNKNOWN_MEMBER_ID
+    joins = [group.join(each) for each in others]
+    group.advance(7)
+    assert [group.answers[each].generation_id for each in joins] == [1, 1]
 
 
 def test_sync_checks_member_generation_and_protocol(group):
@@ -359,9 +362,25 @@ def test_a_static_member_whose_return_cannot_be_stored_asks_again(group):
     group.assigned([group.group.leader])
     back = group.join(instance="i")
     group.settle(E.COORDINATOR_NOT_AVAILABLE)
-    assert group.answers[back].error_code is E.COORDINATOR_NOT_AVAILABLE
+    assert (group.answers[back].error_code, group.answers[back].member_id) == (E.COORDINATOR_NOT_AVAILABLE, "")
+    assert group.group.state is S.STABLE, "the other members keep their partitions"
     again = group.join(instance="i")
-    assert group.answers[again].generation_id == 2
+    assert again not in group.answers, "the new id is told only once it is stored"
+    group.settle()
+    assert group.answers[again].generation_id == 1
+
+
+def test_a_static_member_that_does_not_ask_again_expires(group):
+    group.join(instance="i")
+    group.advance(4)
+    group.assigned([group.group.leader])
+    group.join(instance="i")
+    group.advance(60)
+    group.settle(E.COORDINATOR_NOT_AVAILABLE)
+    group.advance(9)
+    assert group.group.state is S.STABLE
+    group.advance(2)
+    assert group.group.state is S.EMPTY
 
 
 def test_a_static_member_that_comes_back_while_a_generation_waits_begins_the_next(group):

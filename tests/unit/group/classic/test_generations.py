@@ -42,7 +42,7 @@ def test_an_id_that_was_handed_out_is_not_for_a_static_member(group):
     assert group.code(group.join(member_id, instance="i")) is E.UNKNOWN_MEMBER_ID
 
 
-def test_the_limit_of_unused_ids_refuses_only_requests_for_another(group, monkeypatch):
+def test_only_a_request_for_another_id_displaces_an_unused_one(group, monkeypatch):
     monkeypatch.setattr("raftkafka.group.classic.joining.PENDING_MAX", 1)
     member_id = group.answers[group.join()].member_id
     assert [group.code(group.join(instance="i")), group.code(group.join(member_id))] == [None, None]

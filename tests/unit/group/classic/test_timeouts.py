@@ -84,7 +84,7 @@ def test_a_member_whose_waiting_request_is_refused_can_expire_again():
     joining.join(instance="i")
     joining.advance(4)
     joining.settle(E.NOT_COORDINATOR)
-    assert is_removed_after(joining, 6, *joining.ids_of_members)
+    assert is_removed_after(joining, 10, *joining.ids_of_members)
 
 
 def test_the_session_of_a_restarted_static_member_begins_once_its_id_is_stored(group):
