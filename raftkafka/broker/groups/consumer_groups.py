@@ -60,17 +60,24 @@ class ConsumerGroups:
     def renew(
         self, request: ConsumerGroupHeartbeat, software_name: str, settings: ConsumerGroupSettings
     ) -> ConsumerGroupHeartbeatResponse | None:
-        """The response to a heartbeat that only renews a session, as nearly all do. None for any other."""
+        """The response to a heartbeat that only renews a session, as nearly all do. None for any other.
+
+        While the log refuses the group's records, no member can move. One that asks for nothing then keeps what it has.
+        """
         parts = self._parts
         group = parts.groups.get(request.group_id)
         if group is None or not isinstance(membership := group.membership, ConsumerMembership):
             return None
         member = membership.members.get(request.member_id)
-        if member is None or not heartbeats.says_nothing_new(request, member) or member.holding.unreported:
+        if member is None or not heartbeats.says_nothing_new(request, member):
             return None
-        if group.written > parts.journal.committed or not membership.has_arrived(member):
-            return None
-        if not self._assigning.is_current(membership, member.profile.regex):
+        is_settled = (
+            group.written <= parts.journal.committed
+            and not member.holding.unreported
+            and membership.has_arrived(member)
+            and self._assigning.is_current(membership, member.profile.regex)
+        )
+        if not is_settled and not self._is_ahead_of_log(group):
             return None
         due_s = membership.due_s
         membership.heard(member, settings.session_timeout_ms, parts.loop_time())
@@ -79,7 +86,7 @@ class ConsumerGroups:
         return ConsumerGroupHeartbeatResponse(
             member_id=request.member_id,
             member_epoch=request.member_epoch,
-            heartbeat_interval_ms=parts.node.pace.interval_ms(settings, software_name, is_idle=True),
+            heartbeat_interval_ms=parts.node.pace.interval_ms(settings, software_name, is_idle=is_settled),
         )
 
     def heartbeat(
@@ -307,11 +314,14 @@ class ConsumerGroups:
         self, group: Group, membership: ConsumerMembership, member: Member | None, settings: ConsumerGroupSettings
     ) -> None:
         """While the log refuses records, a group gets at most one request ahead of it. Its members stay alive."""
-        journal = self._parts.journal
-        if journal.refusal is not _E.NONE and group.written > journal.appended:
+        if self._is_ahead_of_log(group):
             if member is not None and member.holding.epoch >= 0:
                 membership.heard(member, settings.session_timeout_ms, self._parts.loop_time())
-            raise ApiError(journal.refusal, "the coordinator cannot write at the moment")
+            raise ApiError(self._parts.journal.refusal, "the coordinator cannot write at the moment")
+
+    def _is_ahead_of_log(self, group: Group) -> bool:
+        journal = self._parts.journal
+        return journal.refusal is not _E.NONE and group.written > journal.appended
 
     def once_committed(self, group: Group, response: _T, failed: Callable[[ErrorCode], _T]) -> Soon[_T]:
         return self._parts.journal.once_stored(group, response, failed)

@@ -41,7 +41,7 @@ from raftkafka.model.api.share_state import (
     ShareStateRow,
 )
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import GroupId, Offset, PartitionIndex, TopicIdPartition
+from raftkafka.model.ids import GroupId, MemberId, Offset, PartitionIndex, TopicIdPartition
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.probe import GROUP_ID_MAX_CHARS, GROUP_OFFSETS_MAX, GroupOffsetStatistics, GroupStatistics
@@ -117,6 +117,15 @@ class GroupCoordinator(Shards[GroupShard]):
         key = self.topic.partition_of(group_id)
         shard = None if key is None else self._shards.get(key)
         return shard if shard is not None and shard.is_loaded and shard.log.is_led else None
+
+    def keep_alive(self, group_id: GroupId, member_id: MemberId) -> None:
+        """Renew the session of a member whose heartbeat is refused for lack of a lease. The lease may return, and the
+        member must not have expired then.
+        """
+        key = self.topic.partition_of(group_id)
+        shard = None if key is None else self._shards.get(key)
+        if shard is not None and not shard.log.is_led:
+            shard.renew_session(group_id, member_id)
 
     async def exchange_share_state(self, request: ExchangeShareState) -> ExchangeShareStateResponse:
         results = [ShareStateResult()] * len(request.rows)

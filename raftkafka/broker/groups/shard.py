@@ -192,6 +192,17 @@ class GroupShard:
         else:
             self.consumers.expire(group, membership)
 
+    def renew_session(self, group_id: GroupId, member_id: MemberId) -> None:
+        if (group := self.parts.groups.get(group_id)) is None:
+            return
+        if isinstance(membership := group.membership, ClassicMembership):
+            if (classic := membership.members.get(member_id)) is not None:
+                membership.deadlines.renew_session(classic, self.parts.now())
+        elif isinstance(membership, ConsumerMembership):
+            member = membership.members.get(member_id)
+            if member is not None and member.holding.epoch >= 0:
+                membership.heard(member, self._session_timeout_of(group_id), self.parts.loop_time())
+
     # Members with the classic protocol
 
     def join(self, request: group_members.JoinGroup, client: Client) -> Soon[group_members.JoinGroupResponse]:

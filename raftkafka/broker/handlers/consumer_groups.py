@@ -41,6 +41,7 @@ class ConsumerGroupsHandler:
             shard = self._coordinator.shard_of(request.group_id)
             return shard.consumers.heartbeat(request, client_of(context), context.may_describe, settings)
         except ApiError as error:
+            self._coordinator.keep_alive(request.group_id, request.member_id)
             return api.ConsumerGroupHeartbeatResponse(error_code=error.code, error_message=error.message)
 
     def _check_supported(self) -> None:

@@ -44,7 +44,8 @@ class MembershipHandler:
             check_group_id(request.group_id)
             return self._coordinator.shard_of(request.group_id).sync(request)
         except ApiError as error:
-            # A new coordinator knows of no rebalance in progress, so the members start one again.
+            # A new coordinator knows of no rebalance in progress, so the members start one again. Several clients
+            # take COORDINATOR_LOAD_IN_PROGRESS for fatal here.
             loading = error.code is ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
             return api.SyncGroupResponse(error_code=ErrorCode.REBALANCE_IN_PROGRESS if loading else error.code)
 
@@ -53,6 +54,7 @@ class MembershipHandler:
             check_group_id(request.group_id)
             return api.HeartbeatResponse(error_code=self._coordinator.shard_of(request.group_id).heartbeat(request))
         except ApiError as error:
+            self._coordinator.keep_alive(request.group_id, request.member_id)
             # As in Kafka, report no error: sessions restart once the group is loaded.
             loading = error.code is ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
             return api.HeartbeatResponse(error_code=ErrorCode.NONE if loading else error.code)
