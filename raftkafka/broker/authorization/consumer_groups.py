@@ -1,7 +1,7 @@
 """Rules for the consumer protocol (KIP-848). Layer 3.
 
 The coordinator chooses a member's partitions, and with a regex also its topics. So unlike the classic protocol, this one
-needs DESCRIBE on the topics too.
+needs DESCRIBE on the topics too. As in Kafka, a disabled protocol is reported before a missing right.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from typing import Final
 
 from raftkafka.broker.authorization.authorizer import caller_of
 from raftkafka.broker.authorization.rules import SENTENCES, Access, on_each
+from raftkafka.broker.groups.consumer_groups import DISABLED
 from raftkafka.broker.responses.partial_refusals import Proceed, after
 from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api import Response
@@ -33,6 +34,8 @@ _NONE: Final = ErrorCode.NONE
 
 
 def check_heartbeat(access: Access, request: api.ConsumerGroupHeartbeat, proceed: Proceed) -> Outcome:
+    if not access.settings.groups.consumer.is_enabled:
+        return request.refusal(ErrorCode.UNSUPPORTED_VERSION, DISABLED)
     code = access.why_not(_READ, _GROUP, request.group_id)
     if code is _NONE and request.subscribed_topic_names:
         code = why_not_describe(access, request.subscribed_topic_names)
@@ -81,6 +84,8 @@ def check_describe(access: Access, request: api.ConsumerGroupDescribe, proceed: 
     def told(response: api.ConsumerGroupDescribeResponse) -> Response:
         return replace(response, groups=tuple([_visible_group(access, each) for each in sliced(response.groups)]))
 
+    if not access.settings.groups.consumer.is_enabled:
+        return request.refusal(ErrorCode.UNSUPPORTED_VERSION, DISABLED)
     return after(_describe_groups(access, request, proceed), told)
 
 

@@ -10,6 +10,7 @@ import logging
 from collections.abc import Callable
 from typing import Final
 
+from raftkafka.broker.groups.catalog import TopicCatalog
 from raftkafka.broker.groups.parts import ShardParts
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.consumer import targets
@@ -68,11 +69,18 @@ class Assigning:
             membership.is_planning = True
             in_slices(self._solve, group, membership, problem, version)
 
+    def note_topics(self, membership: ConsumerMembership) -> None:
+        """Keep the topics of an epoch that waits for its target. As in Kafka, a later change gets an epoch of its own."""
+        if membership.target_epoch.epoch < membership.generation and membership.pending_topics is None:
+            membership.pending_topics = TopicCatalog(self._catalog.image)
+
     def _notice_topics(self, group: Group, membership: ConsumerMembership) -> None:
-        epoch, version = membership.generation, self._catalog.version
+        epoch, version, known_hash = membership.generation, self._catalog.version, membership.topics_hash
         if membership.target_epoch.epoch < epoch:
-            return
-        differs = targets.current_hash(membership, self._catalog) != membership.topics_hash
+            if membership.pending_topics is None or membership.topics_version == version:
+                return
+            known_hash = targets.current_hash(membership, membership.pending_topics)
+        differs = targets.current_hash(membership, self._catalog) != known_hash
         if membership.generation == epoch and not membership.is_dead:
             membership.topics_version = version
             if differs:

@@ -34,6 +34,9 @@ _log = logging.getLogger("raftkafka.groups")
 
 _T = TypeVar("_T")
 _E: Final = ErrorCode
+_REFUSALS_OF_UPGRADE: Final = (_E.GROUP_ID_NOT_FOUND, _E.GROUP_MAX_SIZE_REACHED, _E.INVALID_REGULAR_EXPRESSION)
+
+DISABLED: Final = "group.coordinator.rebalance.protocols lacks consumer"
 
 Soon: TypeAlias = _T | asyncio.Future[_T]
 MayDescribe = Callable[[str], bool] | None
@@ -107,9 +110,14 @@ class ConsumerGroups:
             names=parts.topic_names(request.subscribed_topic_names),
             owned=None if request.topic_partitions is None else from_rows(request.topic_partitions),
         )
-        regex, matches = self._matches(beat, may_describe, settings)
         is_join = request.member_epoch == JOIN_EPOCH
-        group, membership = self._made(request, settings) if is_join else self.existing(request.group_id)
+        try:
+            regex, matches = self._matches(beat, may_describe, settings)
+            group, membership = self._made(request, settings) if is_join else self.existing(request.group_id)
+        except ApiError as error:
+            if is_join and error.code in _REFUSALS_OF_UPGRADE:
+                self._interrupt_rebalance(request.group_id, settings)
+            raise
         known = heartbeats.sender(membership, beat, self._topics, settings)
         self._check_journal(group, membership, known, settings)
         if regex != _regex_after(request, known):
@@ -230,6 +238,7 @@ class ConsumerGroups:
         """Finish a step, and make the group a classic one if only classic members remain. May pause."""
         parts = self._parts
         parts.changed(group)
+        self._assigning.note_topics(membership)
         settings = parts.settings_of(group.group_id)
         if membership.is_planning or not migration.may_downgrade(membership, settings, parts.limits):
             return
@@ -288,6 +297,14 @@ class ConsumerGroups:
         group.membership, group.written = membership, parts.journal.write(records)
         parts.changed(group)
         return group, membership
+
+    def _interrupt_rebalance(self, group_id: GroupId, settings: ConsumerGroupSettings) -> None:
+        """As in Kafka, an upgrade that may begin sends the waiting classic members back to join, even if it fails."""
+        group = self._parts.groups.get(group_id)
+        if group is None or not isinstance(classic := group.membership, ClassicMembership):
+            return
+        if migration.why_not_begin_upgrade(classic, settings) is None:
+            self._classic.abandon(group, classic, _E.REBALANCE_IN_PROGRESS)
 
     # Between steps
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 
+from raftkafka.broker.groups.consumer_groups import DISABLED
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.description_budget import DescriptionBudget
 from raftkafka.broker.handlers.group_members import check_group_id, client_of
@@ -55,7 +56,7 @@ class ConsumerGroupsHandler:
                 "run rk cluster upgrade, or set group.protocol=classic",
             )
         if not self._node.settings.consumer.is_enabled:
-            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, "group.coordinator.rebalance.protocols lacks consumer")
+            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, DISABLED)
 
     async def describe(
         self, context: RequestContext, request: api.ConsumerGroupDescribe

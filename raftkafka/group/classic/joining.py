@@ -85,8 +85,11 @@ def _has_room_for(group: ClassicMembership, member_id: MemberId) -> bool:
 
 def _join_known(group: ClassicMembership, request: JoinGroup, ticket: Ticket, client: Client, now: Now) -> None:
     member_id = request.member_id
-    if member_id in group.deadlines.pending and request.group_instance_id is None:
-        _add(group, request, ticket, client, member_id, now=now)
+    if member_id in group.deadlines.pending:
+        if request.group_instance_id is None:
+            _add(group, request, ticket, client, member_id, now=now)
+        else:
+            group.outbox.refuse_join(ticket, _E.UNKNOWN_SERVER_ERROR, NO_MEMBER)  # Kafka's code
         return
     error = group.why_not(member_id, request.group_instance_id)
     if error is not _E.NONE:

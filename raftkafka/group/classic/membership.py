@@ -210,7 +210,7 @@ class ClassicMembership:
         return self.outbox.drained()
 
     def abandon(self, error: ErrorCode) -> list[Effect]:
-        """Answer all pending requests, because this broker is no longer the coordinator."""
+        """Answer all pending requests, because the coordinator moves or an upgrade begins."""
         for member in self.members:
             self.outbox.drop_join(member, error)
             self.outbox.drop_sync(member, error)

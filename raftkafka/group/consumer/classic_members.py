@@ -77,6 +77,7 @@ def admit(
         client_host=client.client_host,
         topics=frozenset(subscription.topics),
         rebalance_timeout_ms=request.session_timeout_ms if timeout_ms < 0 else timeout_ms,
+        assignor=member.profile.assignor,
         protocols=request.protocols,
         session_timeout_ms=request.session_timeout_ms,
     )

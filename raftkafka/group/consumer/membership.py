@@ -60,6 +60,8 @@ class ConsumerMembership:
         """A lower bound for the members' deadlines. `overdue` makes it exact."""
         self.topics_version = UNSEEN
         """The version of the catalog that `topics_hash` was last compared with. The driver sets it."""
+        self.pending_topics: Topics | None = None
+        """Set by the driver: the topics as they were when a departure raised the epoch, until that has a target."""
         self.is_planning = False
         """Set by the driver while it computes a target or a downgrade."""
         self.planned = NEVER_PLANNED
@@ -160,7 +162,7 @@ class ConsumerMembership:
             self._out.append(self.record(Kind.PROFILE, member.member_id, member.profile))
             self._forget_unused(old.regex)
             if (profile.topics, profile.regex) != (old.topics, old.regex):
-                member.is_resubscribed = True
+                member.is_resubscribed = member.has_new_subscription = True
                 reason = f"member {member.member_id} {'joins' if old is NO_PROFILE else 'changes its subscription'}"
             elif assignor != (elected := self.members.assignor(assignors)):
                 reason = f"the members now prefer the assignor {elected}"
@@ -200,7 +202,7 @@ class ConsumerMembership:
 
     def raise_epoch(self, reason: str, now: Now) -> None:
         self.generation = GenerationId(self.generation + 1)
-        self._subscriptions = None
+        self._subscriptions = self.pending_topics = None
         self._out.append(self.epoch_record())
         self.note(reason, now)
 
@@ -224,6 +226,7 @@ class ConsumerMembership:
 
     def _set_target_epoch(self, epoch: int, now: Now) -> None:
         self.target_epoch = TargetEpoch(epoch=epoch, time_ms=now.wall_ms)
+        self.pending_topics = None
         self._out.append(self.record(Kind.TARGET_EPOCH, value=self.target_epoch))
 
     def has_arrived(self, member: Member) -> bool:
@@ -260,6 +263,7 @@ class ConsumerMembership:
             if self.is_dead or member not in self.members or not is_same:
                 raise ApiError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, "the member has changed in the meantime")
         member.is_resubscribed &= owes
+        member.has_new_subscription = False
         # A release has a deadline of its own. Offering partitions again gives the member no more time.
         has_progressed = holding.revoking is not before.revoking and (owes_release(holding) or owes_release(before))
         if has_progressed or not owes:
@@ -302,6 +306,7 @@ class ConsumerMembership:
             lambda topic: topics.name_of(topic) is not None,
             partial(self.subscribes, member, topics),
             sign,
+            member.has_new_subscription,
         )
 
     def _hold(self, member: Member, holding: Holding) -> None:

@@ -44,15 +44,11 @@ def upgraded(
     group, before = ConsumerMembership(group_id), _essentials(classic)
     group.history = classic.history
     if classic.members:
-        if settings.migration_policy not in _UPGRADES:
-            raise _refusal(f"group.consumer.migration.policy is {settings.migration_policy}")
-        if classic.protocol_type != consumer_protocol.PROTOCOL_TYPE:
-            raise _refusal("its members are not consumers")
+        if (why := why_not_begin_upgrade(classic, settings)) is not None:
+            raise _refusal(why)
         # Its assignments, which show that too, are missing during a part of each rebalance.
         if classic.protocol == _STREAMS_ASSIGNOR:
             raise _user_data_refusal(_STREAMS_ASSIGNOR)
-        if len(classic.members) > settings.max_size:
-            raise _refusal("it has more members than group.consumer.max.size")
         group.generation = GenerationId(max(FIRST_EPOCH, classic.generation))
         group.target_epoch = TargetEpoch(epoch=group.generation, time_ms=TimestampMs(0))
         try:
@@ -68,6 +64,17 @@ def upgraded(
     records += [group.record(Kind.TARGET_EPOCH, value=group.target_epoch), group.epoch_record()]
     records.append(GroupRecord(group_id=group_id, value=None))
     return (group, records) if _essentials(classic) == before else None
+
+
+def why_not_begin_upgrade(classic: ClassicMembership, settings: ConsumerGroupSettings) -> str | None:
+    """The checks that need no look at the members' subscriptions and assignments."""
+    if settings.migration_policy not in _UPGRADES:
+        return f"group.consumer.migration.policy is {settings.migration_policy}"
+    if classic.protocol_type != consumer_protocol.PROTOCOL_TYPE:
+        return "its members are not consumers"
+    if len(classic.members) > settings.max_size:
+        return "it has more members than group.consumer.max.size"
+    return None
 
 
 def _refusal(why: str) -> ApiError:

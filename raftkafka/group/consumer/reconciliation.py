@@ -57,6 +57,7 @@ class Goal(NamedTuple):
     exists: Callable[[TopicId], bool]
     is_subscribed: Callable[[TopicId], bool]
     sign: Sign
+    has_new_subscription: bool
 
 
 def after_report(holding: Holding, owned: Partitions) -> Holding:
@@ -82,13 +83,23 @@ def while_in_doubt(holding: Holding, goal: Goal) -> Holding | None:
     return replace(holding, assigned=merged(holding.assigned, holding.revoking), revoking=NOTHING)
 
 
+def _without_left_topics(holding: Holding, goal: Goal) -> Holding:
+    """Add the listed partitions of the topics that the member has left to the release that it owes."""
+    listed = minus(holding.assigned, holding.unreported)
+    left = {topic: indexes for topic, indexes in by_topic(listed) if not goal.is_subscribed(topic)}
+    if not left:
+        return holding
+    revoking = merged(holding.revoking, only(holding.assigned, left))
+    return replace(holding, assigned=without(holding.assigned, left), revoking=revoking)
+
+
 def next_holding(holding: Holding, goal: Goal, owned: Partitions | None) -> tuple[Holding, bool]:
     """The new holding, and whether the member owes a report or a release. `owned` is None if it has sent no list.
 
     `while_in_doubt` has found no reason to wait.
     """
     if owes_release(holding) if owned is None else overlap(holding.revoking, owned):
-        return holding, True
+        return _without_left_topics(holding, goal) if goal.has_new_subscription else holding, True
     released = holding.revoking
     target = {topic: indexes for topic, indexes in by_topic(goal.target) if goal.is_subscribed(topic)}
     kept, unreported = holding.assigned, minus(holding.unreported, released) if released else holding.unreported

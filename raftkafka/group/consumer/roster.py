@@ -39,6 +39,8 @@ class Member:
     step_ends_s: float = inf
     is_resubscribed: bool = False
     """True from a change of its subscription until its holding is compared with it."""
+    has_new_subscription: bool = False
+    """True from a change of its subscription until its next step, even if that step must wait for a release."""
 
     @property
     def is_classic(self) -> bool:

@@ -82,16 +82,6 @@ def revocation_waits_for_report(found: Difference) -> Predictions:
             yield _as_in_kafkas_group(found, roster)
 
 
-@predicts(BEAT)
-def revocation_is_not_extended(found: Difference) -> Predictions:
-    """The member owes a release, and still has partitions of a topic that it has left."""
-    if is_beat(found, "beat"):
-        roster, name = roster_of(found), found.kafkas_answer["member"]
-        holding = roster.holdings[name]
-        if holding.revoking and holding.assigned - roster.subscribed(found.kafkas_answer, name):
-            yield _as_in_kafkas_group(found, roster)
-
-
 def _is_behind(found: Difference, roster: Roster) -> bool:
     """The member sends its previous epoch, and lists no subscribed partition that it has lost."""
     name = roster.sender(found.step)
@@ -143,28 +133,6 @@ def previous_epoch_is_answered(found: Difference) -> Predictions:
 @predicts(BEAT)
 def previous_epoch_moves_no_member(found: Difference) -> Predictions:
     return (each for each in _after_lost_response(found) if not _leaves_same_state(found, each))
-
-
-@predicts(BEAT, "JoinGroup")
-def topic_change_shares_an_epoch(found: Difference) -> Predictions:
-    """Kafka has raised the epoch, although no subscription has changed."""
-    roster, kafkas = roster_of(found), found.kafkas_answer
-    before = roster.last
-    if before.get("group state") == "Assigning" and kafkas.get("group epoch") == before["group epoch"] + 1:
-        old, new = (sorted([topics for _, topics in each["group topics"] if topics]) for each in (before, kafkas))
-        if old == new and roster.has_changed_topic:
-            yield from with_new_targets(found, roster, at_epoch(kafkas, before["group epoch"]))
-
-
-@predicts("JoinGroup")
-def classic_member_names_no_assignor(found: Difference) -> Predictions:
-    """The join replaces a member with the consumer protocol, and the group returns to the default assignor."""
-    kafkas = found.kafkas_answer
-    if kafkas.get("group assignor") == "uniform" and "group epoch" in (roster := roster_of(found)).last:
-        consumers = [{name for name, details in each["group members"] if details[0]} for each in (roster.last, kafkas)]
-        if roster.voters & consumers[0] and not roster.voters & consumers[1]:
-            frame = at_epoch(kafkas, roster.last["group epoch"] + 1) | {"group assignor": "range"}
-            yield from with_new_targets(found, roster, frame)
 
 
 @predicts(BEAT)

@@ -1,4 +1,4 @@
-"""The listed differences in transactions, classic groups and committed offsets."""
+"""The listed differences in transactions and committed offsets."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ from tests.conformance.histories.client import about
 from tests.conformance.histories.difference import Difference
 from tests.conformance.histories.expected.logs import Logs, topic_of
 from tests.conformance.histories.expected.predicting import Predictions, only, predicts
-from tests.conformance.histories.expected.rosters import own_join
 from tests.conformance.histories.verdicts import is_refusal
 
 
@@ -38,14 +37,6 @@ def end_by_fenced_producer(found: Difference) -> Predictions:
     )
     if step.version >= 5 and has_successor and found.kafkas_answer.get("error") in ("NONE", "INVALID_TXN_STATE"):
         yield only(found, before | {"error": "PRODUCER_FENCED"})
-
-
-@predicts("JoinGroup")
-def join_with_late_instance_id(found: Difference) -> Predictions:
-    step, kafkas = found.step, found.kafkas_answer
-    if step.instance and found.subject == own_join(step, kafkas) and found.kafkas == "UNKNOWN_SERVER_ERROR":
-        is_taken = any(f" {step.instance} " in f"{line} " for line in kafkas.get("group members", ()))
-        yield {found.key: "FENCED_INSTANCE_ID" if is_taken else "UNKNOWN_MEMBER_ID"}
 
 
 @predicts("OffsetCommit")

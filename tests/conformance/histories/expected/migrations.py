@@ -13,7 +13,7 @@ from tests.conformance.histories.expected.consumers import BEAT, at_epoch, is_be
 from tests.conformance.histories.expected.logs import topic_of
 from tests.conformance.histories.expected.predicting import Predictions, only, part, predicts
 from tests.conformance.histories.expected.rosters import Roster, own_join, places_in, unique, with_row
-from tests.conformance.histories.expected.targets import by_range, with_new_targets
+from tests.conformance.histories.expected.targets import possible_targets, with_new_targets
 from tests.conformance.histories.step import Step
 
 _CLIENT: Final = ("histories", "/127.0.0.1")
@@ -90,14 +90,6 @@ def _upgraded(found: Difference, roster: Roster) -> Answer:
     return released | {"error": "NONE", "member": own, "waiting": 0} | about("group", group)
 
 
-@predicts(BEAT)
-def refused_upgrade_releases_nothing(found: Difference) -> Predictions:
-    kafkas = found.kafkas_answer
-    released = [key for key, code in kafkas.items() if code == "REBALANCE_IN_PROGRESS"]
-    if released and found.step.move == "join" and kafkas["error"] != "NONE":
-        yield dict.fromkeys(released) | part(roster_of(found).last, "group ", "waiting")
-
-
 def _is_refused_join(step: Step, kafkas: Answer) -> bool:
     return step.api == "JoinGroup" and kafkas.get(f"{own_join(step, kafkas)} error") == "UNKNOWN_MEMBER_ID"
 
@@ -163,11 +155,11 @@ def downgrade_rebalances(found: Difference) -> Predictions:
 
 
 def _frames_of_replacement(found: Difference, old: str, new: str) -> Predictions:
-    """No answer shows the targets of this moment, so there is a frame for each order of the members."""
+    """No answer shows the targets of this moment, so there is a frame for each result of the assignor."""
     roster = roster_of(found)
     before = part(roster.last, "group ")
     frame = with_row(before, "group topics", old, [found.step.topic])
-    is_changed = frame != before or before["group assignor"] != "range"
+    is_changed = frame != before
     is_pending = before["group state"] == "Assigning"
     frame = {
         key: [[new if name == old else name, value] for name, value in rows] if isinstance(rows, list) else rows
@@ -175,7 +167,7 @@ def _frames_of_replacement(found: Difference, old: str, new: str) -> Predictions
     }
     if is_changed or is_pending or roster.has_changed_topic:
         frame = at_epoch(frame, before["group epoch"] + (is_changed or not is_pending))
-        yield from (frame | {"group targets": rows} for rows in by_range(roster, frame))
+        yield from (frame | {"group targets": rows} for rows in possible_targets(roster, frame))
     else:
         yield frame
 

@@ -26,7 +26,8 @@ class Holding:
     revoking: set[str] = field(default_factory=set)
     unreported: set[str] = field(default_factory=set)
     previous: int = 0
-    assignor: str | None = None
+    topics: list[str] = field(default_factory=list)
+    """Its subscription at its last move."""
     is_behind: bool = False
     """It was told to release partitions, and has not reached a newer epoch since."""
 
@@ -91,11 +92,6 @@ class Roster:
     def has_changed_topic(self) -> bool:
         return any(self.changed_topics & set(topics) for _, topics in self.last["group topics"])
 
-    @property
-    def voters(self) -> set[str]:
-        """The members that have named an assignor."""
-        return {name for name, each in self.holdings.items() if each.assignor}
-
     def sender(self, step: Any) -> str:
         ids = self.clients[step.member].ids
         known = latest(ids, step.member_age)
@@ -139,9 +135,7 @@ class Roster:
             del self.holdings[name]
         for name, places in answer.get("group assignments", ()):
             if self.holdings[name].epoch != epochs[name]:  # it has come with an upgrade, or has left for a restart
-                self.holdings[name] = Holding(
-                    epochs[name], set(places), previous=epochs[name], assignor=self.holdings[name].assignor
-                )
+                self.holdings[name] = Holding(epochs[name], set(places), previous=epochs[name])
         if answer.get("group epoch") != self.last.get("group epoch"):
             self.changed_topics = set()
         self.last = answer
@@ -218,7 +212,6 @@ class Roster:
     def _beat(self, step: Any, frame: Answer) -> Answer:
         name, client, owned, is_join = frame["member"], self.clients[step.member], self.owned(step), step.move == "join"
         holding = self._inherit(name, step.instance)
-        holding.assignor = step.assignor or holding.assignor
         before, is_current = holding.assigned, is_join or self.sent_epoch(step) == holding.epoch
         holding.unreported = set() if is_join else holding.unreported - (owned or set())
         subscribes = step.lacks != "subscribed_topic_names" or (step.version and step.regex is not None)
@@ -251,13 +244,18 @@ class Roster:
             return bool(places if owned is None else places & owned)
 
         holding, subscribed = self.holdings[name], self.subscribed(frame, name)
-        target = set(dict(frame["group targets"])[name])
+        target, topics = set(dict(frame["group targets"])[name]), dict(frame["group topics"])[name]
+        has_new_topics, holding.topics = topics != holding.topics, topics
         has_arrived = (holding.epoch, holding.assigned) == (frame["group assignment_epoch"], target)
         is_in_doubt = holding.revoking <= holding.unreported and any(map(self.logs.exists, holding.revoking))
         if is_in_doubt and (owned is None or is_full):
             holding.assigned, holding.revoking = holding.assigned | holding.revoking, set()
             return
-        if may_own(holding.revoking - holding.unreported) or (has_arrived and not holding.revoking):
+        if may_own(holding.revoking - holding.unreported):
+            left = holding.assigned - holding.unreported - subscribed if has_new_topics else set()
+            holding.assigned, holding.revoking = holding.assigned - left, holding.revoking | left
+            return
+        if has_arrived and not holding.revoking:
             return
         holding.unreported -= holding.revoking
         taken, holding.revoking = holding.assigned - target, set()

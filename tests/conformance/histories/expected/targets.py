@@ -16,12 +16,15 @@ Rows = list[list[Any]]
 
 def with_new_targets(found: Difference, roster: Roster, frame: Answer) -> Predictions:
     """The whole answer that follows from our targets, if the group's assignor can have computed them."""
-    candidates = by_range(roster, frame) if frame["group assignor"] == "range" else _by_uniform(roster, frame)
-    if (rows := found.our_answer.get("group targets")) in candidates:
+    if (rows := found.our_answer.get("group targets")) in possible_targets(roster, frame):
         yield only(found, roster.answer(found.step, frame | {"group targets": rows}))
 
 
-def by_range(roster: Roster, frame: Answer) -> Iterator[Rows]:
+def possible_targets(roster: Roster, frame: Answer) -> Iterator[Rows]:
+    return _by_range(roster, frame) if frame["group assignor"] == "range" else _by_uniform(roster, frame)
+
+
+def _by_range(roster: Roster, frame: Answer) -> Iterator[Rows]:
     subscriptions = [topics for _, topics in frame["group topics"]]
     for order in _orders(frame):
         owners = {}

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from tests.conformance.histories.expected import consumers, coordinators, migrations
+from tests.conformance.histories.expected import consumers, migrations
 from tests.conformance.histories.known.entry import Known
 
 KNOWN: Final = (
@@ -11,7 +11,7 @@ KNOWN: Final = (
         "Some clients get [shorter heartbeat intervals](../guides/consumer-groups.md#short-heartbeats). Unless an interval "
         "is set, the assignor runs at once, where Kafka waits 1 s. A regex resolves in the heartbeat that brings it, "
         "without an epoch of its own. Kafka resolves it later.",
-        "A new member gets its partitions sooner.",
+        "A new member gets its partitions sooner. In Kafka, the timing decides which changes share an epoch.",
     ),
     Known(
         "consumer protocol: assignors",
@@ -45,33 +45,18 @@ KNOWN: Final = (
         diverges=True,
     ),
     Known(
-        "consumer protocol: new subscription during a revocation",
-        "A member that still has to release partitions loses those of a topic that it has left after that release. Kafka "
-        "takes them at once.",
-        "A member has one revocation at a time, with one deadline.",
-        consumers.revocation_is_not_extended,
-        diverges=True,
-    ),
-    Known(
         "consumer protocol: previous epoch",
         "A heartbeat with the member's previous epoch gets the current epoch and assignment, even if it has no owned list "
         "or lists partitions of a deleted or unsubscribed topic. Kafka then responds with FENCED_MEMBER_EPOCH.",
-        "A lost response must not fence a healthy member.",
+        "A fenced member cannot commit, so the next owners of its partitions would repeat its records.",
         consumers.previous_epoch_is_answered,
     ),
     Known(
         "consumer protocol: progress after a lost response",
         "A heartbeat with the previous epoch may change the subscription, but does not move the member towards its target.",
-        "If that response were lost too, the member would be two epochs behind and be fenced.",
+        "If that response were lost too, the member would be two epochs behind and be fenced. Its uncommitted "
+        "records would be repeated.",
         consumers.previous_epoch_moves_no_member,
-        diverges=True,
-    ),
-    Known(
-        "consumer protocol: topic change while assigning",
-        "If a subscribed topic changes while the group is Assigning, the pending target covers the change. Kafka first "
-        "raises the group epoch again.",
-        "No member has seen a target for the pending epoch.",
-        consumers.topic_change_shares_an_epoch,
         diverges=True,
     ),
     Known(
@@ -93,14 +78,6 @@ KNOWN: Final = (
         diverges=True,
     ),
     Known(
-        "consumer protocol: refused upgrade",
-        "A refused heartbeat leaves a classic group's waiting joins and syncs alone. Kafka fails them with "
-        "REBALANCE_IN_PROGRESS.",
-        "A refused request changes nothing.",
-        migrations.refused_upgrade_releases_nothing,
-        diverges=True,
-    ),
-    Known(
         "consumer protocol: repeated static join",
         "A static member may join again under the same member id. Kafka responds with UNRELEASED_INSTANCE_ID.",
         "A client repeats its join after a lost response, and that error would end it.",
@@ -111,7 +88,7 @@ KNOWN: Final = (
         "consumer protocol: a member becomes static",
         "A member that joins again under its id with a new instance id gets its partitions in that response. Kafka's "
         "response lacks them.",
-        "No other member holds them.",
+        "Kafka's group becomes Stable although those partitions have no owner.",
         consumers.member_becomes_static,
         diverges=True,
     ),
@@ -135,31 +112,19 @@ KNOWN: Final = (
         "Kafka's choice depends on the order in a hash table, and it may describe another assignor than it uses.",
     ),
     Known(
-        "consumer protocol: assignor of a replaced member",
-        "A classic member that replaces a member with the consumer protocol does not inherit its choice of assignor. In "
-        "Kafka it does.",
-        "No running client asks for that assignor, and a classic member cannot withdraw the choice.",
-        consumers.classic_member_names_no_assignor,
-        diverges=True,
-    ),
-    Known(
         "consumer protocol: refused JoinGroup",
         "A JoinGroup with an unknown member id leaves an empty group as it is. Kafka drops the group from memory, or makes it a classic one.",
-        "A refused request changes nothing, and the group may have offsets.",
+        "Kafka then hides the group's offsets, so its next consumer skips or repeats records.",
         migrations.refused_join_keeps_empty_group,
         diverges=True,
-    ),
-    Known(
-        "consumer protocol: disabled",
-        "If the protocol is disabled, a client that lacks a permission gets the error for that permission. Kafka sends UNSUPPORTED_VERSION.",
-        "Permissions are checked before anything else.",
     ),
     Known(
         "consumer protocol: downgrade",
         "A group that becomes classic always rebalances. Kafka skips the rebalance if a classic static member replaces the "
         "last member with the consumer protocol, or else gives that member an older generation. A group also becomes classic if that "
         "last member joins again under its id with the classic protocol. In Kafka it stays a consumer group.",
-        "Members may still be waiting for partitions, which only a rebalance gives them in a classic group.",
+        "In Kafka, partitions can stay without an owner: those that members were waiting for, and those that are added later. "
+        "Only a rebalance assigns the former, and tells a member that it leads and must watch for the latter.",
         migrations.downgrade_rebalances,
         diverges=True,
     ),
@@ -174,15 +139,26 @@ KNOWN: Final = (
         "consumer protocol: large regexes",
         "A regex that is very long or has large nested repeats, such as `(a{100}){100}`, fails with "
         "INVALID_REGULAR_EXPRESSION. Kafka accepts it.",
-        "Compiling and matching it would delay all other requests.",
+        "Compiling and matching it cannot pause, and would stall the node.",
         consumers.regex_is_refused,
         is_about_rights=True,  # Kafka's member goes on, and may later be refused a topic
     ),
     Known(
-        "JoinGroup",
-        "A client that got its member id without an instance id, and then joins with one, gets UNKNOWN_MEMBER_ID or "
-        "FENCED_INSTANCE_ID instead of UNKNOWN_SERVER_ERROR.",
-        "The fault is in the request.",
-        coordinators.join_with_late_instance_id,
+        "consumer protocol: refused writes",
+        "While `__consumer_offsets` refuses a change of a group, ConsumerGroupDescribe gets a retriable error for that group, "
+        "and so do heartbeats that report or change something. Kafka undoes the change, and fails only the requests that write.",
+        "The next coordinator may lack the change, so a response that rests on it could give a partition two owners.",
+    ),
+    Known(
+        "SyncGroup",
+        "While the coordinator loads, SyncGroup gets REBALANCE_IN_PROGRESS. Kafka sends COORDINATOR_LOAD_IN_PROGRESS.",
+        "aiokafka raises Kafka's error to the application. With this one, every client joins again.",
+    ),
+    Known(
+        "limits of groups",
+        "A partition of `__consumer_offsets` has at most 100,000 groups, and requests for more get COORDINATOR_NOT_AVAILABLE. "
+        "A group keeps the last 10,000 member ids that no client has joined with. A response describes groups up to 100 MiB, "
+        "and up to 8 MiB for those that the request names again. Further groups get MESSAGE_TOO_LARGE.",
+        "They limit the memory of a node.",
     ),
 )

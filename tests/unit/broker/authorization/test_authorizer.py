@@ -17,12 +17,13 @@ from raftkafka.broker.responses.pending import Pending
 from raftkafka.metadata.command_codec import encode
 from raftkafka.metadata.commands import AddAcl, RemoveAcl
 from raftkafka.model.api.cluster import DescribeQuorum, DescribeQuorumResponse, TopicMetadata
-from raftkafka.model.errors import ApiError, InvariantViolationError
+from raftkafka.model.api.consumer_groups import ConsumerGroupDescribe, ConsumerGroupHeartbeat
+from raftkafka.model.errors import ApiError, ErrorCode, InvariantViolationError
 from raftkafka.model.rights import AclOperation as Op
 from raftkafka.model.rights import AclResourceType as Kind
 from raftkafka.model.users import user_spelled
 from raftkafka.security.acls import Rights
-from raftkafka.settings.values import AuthorizerSettings
+from raftkafka.settings.values import AuthorizerSettings, ConsumerGroupSettings, GroupSettings
 from tests.support.rights import grants
 from tests.support.rights.api_table import CASES, FIRST, SECOND, id_of
 from tests.support.rights.checked import HOST, USER, NotingAuthorizer, caller, checked
@@ -206,6 +207,17 @@ def test_a_regex_matches_by_the_current_rights_of_the_user_and_host_that_have_su
     cluster.change(RemoveAcl, WRITES)
     assert (root.may_describe(FIRST), ann.may_describe(FIRST)) == (True, False)
     assert root.may_describe != ann.may_describe
+
+
+@pytest.mark.parametrize(
+    "asked",
+    [ConsumerGroupHeartbeat(group_id="g", member_id="m", member_epoch=1), ConsumerGroupDescribe(group_ids=("g",))],
+    ids=["heartbeat", "describe"],
+)
+def test_a_disabled_consumer_protocol_is_reported_before_a_missing_right(asked):
+    groups = GroupSettings(consumer=ConsumerGroupSettings(protocols=("classic",)))
+    found = checked(asked, [], settings={"groups": groups})
+    assert (found.errors, found.passed) == ({ErrorCode.UNSUPPORTED_VERSION}, [])
 
 
 def dispatch_of(cluster, handler=lambda context, request: context, *, is_current=lambda: True, routes=()):

@@ -56,6 +56,37 @@ async def test_a_partition_moves_only_after_its_release(node):
     assert (a.epoch, b.assigned) == (3, ALL - a.assigned)
 
 
+@pytest.mark.parametrize("has_reported", [True, False])
+async def test_a_topic_that_is_left_during_a_revocation_joins_it_once_it_is_reported(node, has_reported):
+    bar = b"b" * 16
+    node.create("bar", bar, 1)
+    (a,) = await joined(node, "a")
+    await a.beat(subscribed_topic_names=("foo", "bar"))
+    if has_reported:
+        await a.report()
+    await (b := Consumer(node, "b")).join()
+    await a.beat()
+    await a.beat(subscribed_topic_names=("foo",))
+    assert (bar in {each.topic_id for each in a.rows}) is not has_reported
+    await b.beat(subscribed_topic_names=("foo", "bar"))
+    await node.reopen()
+    await b.beat()
+    assert b.rows == (), "nothing is free before its release"
+    await settle(a, b)
+    assert ({each.topic_id for each in a.rows}, {each.topic_id for each in b.rows}) == ({FOO}, {FOO, bar})
+
+
+@pytest.mark.parametrize(("before", "after", "epochs"), [("bar", "other", 1), ("other", "bar", 2)])
+async def test_a_topic_that_appears_after_a_departure_gets_its_own_epoch(node, before, after, epochs):
+    a, b = await joined(node, "a", "b", subscribed_topic_names=("foo", "bar"))
+    epoch = a.epoch
+    node.create(before, b"1" * 16, 1)
+    await b.beat(member_epoch=-1)
+    node.create(after, b"2" * 16, 1)
+    await settle(a)
+    assert (a.epoch, len(a.rows)) == (epoch + epochs, 2)
+
+
 async def test_most_members_choose_the_assignor_and_the_setting_decides_a_tie(make_world):
     node = await Coordinator.of(make_world(groups={"consumer": ConsumerGroupSettings(assignors=("range", "uniform"))}))
     elected = []

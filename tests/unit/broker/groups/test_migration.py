@@ -110,7 +110,7 @@ async def test_an_empty_group_changes_its_kind_and_keeps_its_offsets(node):
 
 
 @pytest.mark.parametrize(("policy", "user_data"), [("downgrade", None), ("bidirectional", b"tasks")])
-async def test_a_refused_upgrade_changes_nothing(make_world, policy, user_data):
+async def test_a_refused_upgrade_leaves_a_stable_group_alone(make_world, policy, user_data):
     node = await Coordinator.of(make_world(groups={"consumer": ConsumerGroupSettings(migration_policy=policy)}))
     await (old := Classic(node)).rejoin(user_data=user_data)
     assert (await Consumer(node, "new").join()).error_code is E.GROUP_ID_NOT_FOUND
@@ -165,3 +165,22 @@ async def test_classic_members_go_on_alone_if_the_policy_forbids_a_downgrade(mak
     assert E.REBALANCE_IN_PROGRESS in (await old.beat(), await old.beat())
     await old.rejoin()
     assert (node.kind(), old.assigned) == ("consumer", ALL)
+
+
+@pytest.mark.parametrize(("policy", "is_interrupted"), [("downgrade", False), ("bidirectional", True)])
+async def test_an_upgrade_that_fails_after_it_has_begun_interrupts_a_rebalance(make_world, policy, is_interrupted):
+    node = await Coordinator.of(make_world(groups={"consumer": ConsumerGroupSettings(migration_policy=policy)}))
+    await (old := Classic(node)).rejoin(user_data=b"tasks")
+    joining = asyncio.ensure_future(Classic(node).join())
+    await asyncio.sleep(1)
+    assert (await Consumer(node, "new").join()).error_code is E.GROUP_ID_NOT_FOUND
+    await old.join()
+    assert (await joining).error_code is (E.REBALANCE_IN_PROGRESS if is_interrupted else E.NONE)
+
+
+async def test_a_classic_member_keeps_the_assignor_of_the_member_that_it_replaces(node):
+    await Consumer(node, "static", instance_id="i").join(server_assignor="range")
+    await Consumer(node, "other").join()
+    await Classic(node, "i").join()
+    await node.reopen()
+    assert (await node.described()).assignor_name == "range"

@@ -39,7 +39,7 @@ def test_a_client_that_does_not_expect_an_id_joins_at_once(group):
 
 def test_an_id_that_was_handed_out_is_not_for_a_static_member(group):
     member_id = group.answers[group.join()].member_id
-    assert group.code(group.join(member_id, instance="i")) is E.UNKNOWN_MEMBER_ID
+    assert group.code(group.join(member_id, instance="i")) is E.UNKNOWN_SERVER_ERROR
 
 
 def test_only_a_request_for_another_id_displaces_an_unused_one(group, monkeypatch):
