@@ -15,6 +15,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.file_region import TRUSTED_S, FileRegion
 from raftkafka.model.ids import LeaderEpoch, NodeId
+from raftkafka.record.header import iter_headers
 from raftkafka.record.markers import Marker
 from raftkafka.storage.read import runs
 from raftkafka.wire.native.fetch import encode_fetch_response
@@ -94,7 +95,8 @@ async def test_kafka_go_gets_no_region_if_it_asks_within_a_batch(world, threads)
     context.kafka_version = 10
     await world.ask(orders, 0, context=context)
     [row] = (await world.ask(orders, 7, context=context)).partitions
-    assert bytes(row.records) == stored(orders, 6)
+    assert type(row.records) is not FileRegion
+    assert [(each.base_offset, each.records_count) for _, each in iter_headers(row.records)] == [(6, 2)]
 
 
 async def test_only_the_first_records_of_a_consumer_that_can_stream_are_limited(world, threads, monkeypatch):
