@@ -54,9 +54,9 @@ def test_a_large_batch_has_all_its_bad_records_named_and_spares_other_partitions
 def test_a_request_keeps_no_more_bad_records_than_its_response_names(link, monkeypatch):
     kept, refusal = [], ProduceHandler._refusal
 
-    def noted(handler, wanted, partition, error):
+    def noted(handler, context, wanted, partition, error):
         kept.append(len(error.records.indexes))
-        return refusal(handler, wanted, partition, error)
+        return refusal(handler, context, wanted, partition, error)
 
     link.create("kept", STRICT, partitions=3)
     monkeypatch.setattr(ProduceHandler, "_refusal", noted)
