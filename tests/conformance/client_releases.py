@@ -171,7 +171,7 @@ def _build_go(package: str, imported: str, module: str, version: str, *options: 
 def _build_programs(*go_arguments: str) -> None:
     _fetch_java(JAVA_SAMPLE)
     _compile_java(JAVA_SAMPLE[0], "KafkaClient")
-    _compile_java(JAVA_SAMPLE[-1], "Members", "Workers")
+    _compile_java(JAVA_SAMPLE[-1], "Members", "Readers", "Workers")
     if _has_go():
         _run("go", "build", "-o", f"{BUILT}/", *go_arguments, cwd=PROGRAMS / "go")
     if shutil.which("npm"):
@@ -188,14 +188,16 @@ def _compile_steps() -> None:
 
 def ci() -> None:
     """Only what the tests of the level `long` need. Go compiles faster without optimizations and debug information."""
-    _build_programs("-gcflags=all=-N -l -dwarf=false", "-ldflags=-w", "./franz", "./members", "./workers", "./registry")
+    programs = ("./franz", "./members", "./readers", "./registry", "./workers")
+    _build_programs("-gcflags=all=-N -l -dwarf=false", "-ldflags=-w", *programs)
     _compile_steps()
     _install("confluent-kafka", CI_CONFLUENT, CONFLUENT[CI_CONFLUENT])
 
 
 def sample() -> None:
-    """The programs of `clients/README.md` that take an action, with one to three releases of each client."""
-    _build_programs("./copier", "./franz", "./kafka-go", "./members", "./registry", "./sarama", "./workers")
+    """The programs of `clients/README.md` except the steps, with one to three releases of each client."""
+    programs = ("./copier", "./franz", "./kafka-go", "./members", "./readers", "./registry", "./sarama", "./workers")
+    _build_programs(*programs)
 
 
 def java_releases() -> None:

@@ -13,6 +13,7 @@ ENVIRONMENT = {"RAFTKAFKA_EXAMPLES": "0.1", "RAFTKAFKA_RAFT_SEEDS": "2"}
 _SCENARIOS = "python -m tests.simulation --scenario all"
 _CLIENTS = (
     "client_releases",
+    "client_stories",
     "kafka_clients",
     "kcat",
     "consumer_protocol",
