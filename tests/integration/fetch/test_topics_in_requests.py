@@ -185,4 +185,6 @@ def test_a_session_does_not_read_a_forbidden_topic_that_appears_later(rk_cluster
 @pytest.mark.parametrize("version", [12, 15])
 def test_a_client_does_not_fetch_as_a_follower(link, version):
     claim = {"replica_id": 1} if version < 15 else {"replica_state": {"replica_id": 1, "replica_epoch": 1}}
-    assert Session(link, version).ask(**claim).error_code == 31
+    topic, session = uuid.uuid4() if version in BY_ID else "orders", Session(link, version)
+    for _ in ("full", "incremental"):
+        assert session.fetch(topic, **claim) == {topic: (29, False)}
