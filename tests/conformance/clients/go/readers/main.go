@@ -41,7 +41,7 @@ func kind(err error) string {
 	if found, ok := errors.AsType[*kerr.Error](err); ok {
 		return fmt.Sprint("code-", found.Code)
 	}
-	// kafka-go closes a connection after a timeout, and then reports that it is closed.
+	// After a heartbeat has timed out, kafka-go tells the next commit only that it has closed the connection.
 	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, net.ErrClosed) {
 		return "timeout"
 	}
