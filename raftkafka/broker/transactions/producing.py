@@ -21,7 +21,8 @@ from raftkafka.broker.produce.checked_rows import copied, early_verdict, refused
 from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.api.produce import Produce, ProduceResponse
+from raftkafka.model.api import Response
+from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced, sliced_rows, sliced_sparsely
@@ -181,8 +182,8 @@ def _with_verdicts(request: Produce, refused: dict[int, ApiError]) -> Produce:
     )
 
 
-async def _answer(append: _Append) -> ProduceResponse:
+async def _answer(append: _Append) -> Response:
     outcome = await append()
     response = await outcome if isinstance(outcome, Pending) else outcome
-    assert isinstance(response, ProduceResponse), "the request has acks"
+    assert response is not None, "the request has acks"
     return response
