@@ -12,7 +12,7 @@ groups:
           clamp_min(
             max by (cluster, topic, partition) (raftkafka_partition_high_watermark)
               - on (cluster, topic, partition) group_right ()
-                max by (cluster, group, topic, partition) (raftkafka_group_committed_offset),
+                max by (cluster, group, topic, partition) (raftkafka_group_committed_offset >= 0),
             0
           )
       - record: raftkafka:group_topic_lag:records
