@@ -29,6 +29,8 @@ from raftkafka.wire.kafka.layout import (
 
 BY_ID: Final = 10
 """The first version that identifies topics by id instead of by name."""
+OVERSIZED_COMMIT: Final = ErrorCode.INVALID_COMMIT_OFFSET_SIZE, ErrorCode.UNKNOWN_SERVER_ERROR, NEVER
+"""Kafka has no code of its own for a commit that exceeds `max.message.bytes` of the offsets topic."""
 
 _COMMITTED: Final = Structure(
     api.OffsetCommitPartition,
@@ -92,7 +94,7 @@ OFFSET_COMMIT: Final = Api(
     ),
     asks=_commit,
     answers=_committed,
-    errors=((ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 9),),
+    errors=((ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 9), OVERSIZED_COMMIT),
 )
 
 

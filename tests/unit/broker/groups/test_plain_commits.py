@@ -233,7 +233,7 @@ async def test_a_commit_that_the_gate_would_hold_is_dispatched(client):
 
 async def test_records_that_do_not_fit_a_batch_are_dispatched(node, client):
     node.partition.reconfigure(replace(node.partition.log.config, message_max_bytes=100))
-    assert (await client.ask(frame()), client.dispatched) == ([E.INVALID_COMMIT_OFFSET_SIZE], 1)
+    assert (await client.ask(frame()), client.dispatched) == ([E.UNKNOWN_SERVER_ERROR], 1)
 
 
 @pytest.mark.parametrize("lacks", ["lease", "leadership"])

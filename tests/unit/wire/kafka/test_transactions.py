@@ -1,4 +1,4 @@
-"""The error codes that old versions of TxnOffsetCommit get in place of newer ones."""
+"""The error codes that Kafka's TxnOffsetCommit gets in place of others."""
 
 from __future__ import annotations
 
@@ -19,9 +19,10 @@ E = ErrorCode
         (1, E.COORDINATOR_LOAD_IN_PROGRESS, E.COORDINATOR_NOT_AVAILABLE),
         (2, E.COORDINATOR_LOAD_IN_PROGRESS, E.COORDINATOR_LOAD_IN_PROGRESS),
         (2, E.TRANSACTION_ABORTABLE, E.INVALID_TXN_STATE),
+        (2, E.INVALID_COMMIT_OFFSET_SIZE, E.UNKNOWN_SERVER_ERROR),
     ],
 )
-def test_an_old_producer_gets_a_code_that_it_knows(version, code, told):
+def test_a_producer_gets_the_code_that_kafka_sends_in_its_version(version, code, told):
     partition = struct.pack(">iq", 2, 41) + b"\xff" * 4 * (version >= 2) + b"\0\0"
     body = b"\0\4shop\0\1g" + struct.pack(">qh", 7, 0) + b"\0\0\0\1\0\1t\0\0\0\1" + partition
     request = struct.pack(">hhih", 28, version, 7, 0) + body
