@@ -114,12 +114,16 @@ class Finishing:
         return None if record is None else record.offset
 
     async def _move(self, group: str, state: str) -> bool:
-        committed = await self._here.list_consumer_group_offsets(group)
+        committed = await self._here.list_consumer_group_offsets(group, include_negative=True)
         offsets = {place: each.offset for place, each in committed.items() if place in self._ends}
+        # MirrorMaker translates no negative offset, and the older one in Kafka would undo the group's reset.
+        resets = {place: offset for place, offset in offsets.items() if offset < 0}
+        offsets = {place: offset for place, offset in offsets.items() if place not in resets}
         read = {place for place, offset in offsets.items() if await self._first_record(place, offset) is None}
         if state != "Empty":
             self._tell(f"group {group!r} still has members here")
         moves = {place: min(self._kafka_ends[place], self._ends[place]) for place in read & self._kafka_ends.keys()}
+        moves |= {place: resets[place] for place in resets.keys() & self._kafka_ends.keys()}
         if unread := offsets.keys() - read:
             names = some(sorted(map(str, unread)), _NAMED_MAX)
             self._tell(f"group {group!r} has not read all of {names}, and may read records again there")

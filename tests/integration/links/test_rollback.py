@@ -72,6 +72,8 @@ async def test_a_rollback_copies_nothing_twice_and_lets_no_group_skip(new_cluste
         await here.alter_consumer_group_offsets("behind", {ORDERS: 3})
         await here.alter_consumer_group_offsets("translated", {ORDERS: 3})
         await kafka.alter_consumer_group_offsets("translated", {ORDERS: 2})
+        await here.alter_consumer_group_offsets("reset", {ORDERS: -2})
+        await kafka.alter_consumer_group_offsets("reset", {ORDERS: 2})
         # The offset of an earlier topic of this name.
         await write(old, OFFSETS_TOPIC, offset_value(9), key=offset_key(ORDERS))
         assert "orders-0 is not copied from offset 0 on" in await finish()
@@ -96,8 +98,8 @@ async def test_a_rollback_copies_nothing_twice_and_lets_no_group_skip(new_cluste
         # Both ends are 6 with the aborted record and its marker here, so the last of these records shows for certain.
         await write(old, "orders", b"early", b"early", b"early")
         assert "Kafka has more records than this cluster in orders-0" in await finish(code=0)
-        for group, offset in (("drained", 6), ("behind", 0), ("translated", 2)):
-            assert (await kafka.list_consumer_group_offsets(group))[ORDERS].offset == offset
+        for group, offset in (("drained", 6), ("behind", 0), ("translated", 2), ("reset", -1)):
+            assert (await kafka.list_consumer_group_offsets(group, include_negative=True))[ORDERS].offset == offset
         assert await kafka.describe_topic_config(LIMIT, ["orders"]) == {"orders": "5000"}
 
     assert "is finished" in await finish()
