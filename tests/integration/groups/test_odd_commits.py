@@ -11,7 +11,9 @@ import pytest
 from raftkafka.capture.file import read_capture
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from raftkafka.model.api.links import LinkSettings
-from raftkafka.testing import BlockingCluster
+from raftkafka.model.topics import OFFSETS_TOPIC
+from raftkafka.testing import BlockingCluster, Cluster
+from tests.support.backups import restore, source_in, until_saved, with_backup, write
 from tests.support.protocol.kafka_link import Link
 from tests.support.rk import rk, rk_async, script
 from tests.support.waiting import PATIENCE_S, eventually
@@ -123,3 +125,54 @@ def test_a_longer_retention_outlasts_a_restart_and_a_shorter_one_is_ignored():
         assert kept_after(6) == list(days)
         assert kept_after(23) == ["longer"]
         assert kept_after(2) == []
+
+
+async def groups_after(cluster, days, groups):
+    """The groups that still have offsets then. Only a loaded coordinator expires them."""
+    assert await cluster.committed(groups[0])
+    await cluster.advance(days * DAY_S)
+    return [group for group in groups if await cluster.committed(group)]
+
+
+async def test_negative_offsets_and_a_retention_outlast_compaction_and_a_change_of_coordinator():
+    properties = FEW | {"log.roll.ms": "1000", "log.cleaner.min.cleanable.ratio": "0"}
+    async with Cluster(nodes=3, topics={"orders": 3}, properties=properties) as cluster:
+
+        async def commit_there(offsets, **options):
+            coordinator = await cluster.leader(OFFSETS_TOPIC)
+            await asyncio.to_thread(commit, cluster.bootstrap.split(",")[coordinator - 1], offsets, **options)
+
+        async def is_compacted():
+            await commit_there([0], group="usual")
+            await cluster.advance(60)
+            return sum(b"longer" in each.key for each in await cluster.records(OFFSETS_TOPIC)) == len(OFFSETS)
+
+        assert not await cluster.committed("longer")  # this waits for the coordinator
+        await commit_there([1, 1, 1], group="longer")
+        await commit_there(OFFSETS, group="longer", version=2, retention_ms=30 * DAY_S * 1000)
+        await eventually(is_compacted, "the first commit is compacted away")
+        await cluster.kill(await cluster.leader(OFFSETS_TOPIC))
+
+        assert await groups_after(cluster, 29, ["longer", "usual"]) == ["longer"]
+        address = cluster.bootstrap.split(",")[await cluster.leader(OFFSETS_TOPIC) - 1]
+        assert await asyncio.to_thread(fetched, address, "longer") == OFFSETS
+        assert await groups_after(cluster, 2, ["longer"]) == []
+
+
+async def test_a_restore_keeps_negative_offsets_and_a_retention(tmp_path):
+    async with Cluster(topics={"orders": 3}, properties=FEW | with_backup(tmp_path)) as lost:
+        await write(lost, "orders", range(5))
+        assert not await lost.committed("longer")  # this waits for the coordinator
+        await asyncio.to_thread(commit, lost.bootstrap, [0], group="usual")
+        options = {"group": "longer", "version": 2, "retention_ms": 30 * DAY_S * 1000}
+        await asyncio.to_thread(commit, lost.bootstrap, [4, -2, -1], **options)
+        async with Admin(lost.bootstrap) as admin:
+            await until_saved(admin)
+
+    async with Cluster(nodes=3, properties=FEW) as new:
+        async with Admin(new.bootstrap) as admin:
+            assert (await restore(admin, source_in(tmp_path))).groups == 2
+        assert await groups_after(new, 29, ["longer", "usual"]) == ["longer"]
+        address = new.bootstrap.split(",")[await new.leader(OFFSETS_TOPIC) - 1]
+        assert await asyncio.to_thread(fetched, address, "longer") == [4, -2, -1]
+        assert await groups_after(new, 2, ["longer"]) == []
