@@ -54,7 +54,8 @@ KNOWN: Final = (
     Known(
         "OffsetFetch of an added partition",
         "A group that had offsets in the topic before gets the partition's earliest offset, until it commits there. Kafka "
-        "answers -1. While that partition has no leader, a request that names it gets COORDINATOR_LOAD_IN_PROGRESS.",
+        "answers -1. While that partition has no leader, a request that names it gets COORDINATOR_LOAD_IN_PROGRESS. "
+        "A consumer that is being assigned the partition then waits with its other new partitions too.",
         "With `auto.offset.reset=latest`, the group would skip what was written before its consumers noticed the partition.",
         starts.added_partition_has_a_start,
     ),
