@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 from typing import Any, Final
 
 from tests.conformance.histories.client import Answer, about
@@ -11,6 +12,7 @@ from tests.conformance.histories.expected.predicting import Predictions, predict
 from tests.conformance.histories.steps.produce import PLAIN
 
 _OUT_OF_ORDER: Final = "OUT_OF_ORDER_SEQUENCE_NUMBER"
+_UNKNOWN: Final = "UNKNOWN_TOPIC_OR_PARTITION"
 _ADDS_PARTITIONS: Final = 12
 """The first version with the newer transaction protocol."""
 
@@ -63,6 +65,26 @@ def _earlier_writes(found: Difference) -> list[tuple[Any, str]]:
         for step, answer in found.before
         if step.api == "Produce" and step.producer == found.step.producer and key in answer and "transaction" in answer
     ]
+
+
+@predicts("Produce")
+def behind_refusal(found: Difference) -> Predictions:
+    """The previous batch was sent before its partition existed, which is the only passing refusal without a fault."""
+    logs, place, refused = Logs(), found.place, []
+    if place not in found.step.places:
+        return
+    for step, answer in found.our_past:
+        if step.api == "Produce" and answer.get(f"{place} error") == _UNKNOWN:
+            refused.append(copy.deepcopy(logs).send(step)[place])
+        logs.apply(step, answer)
+    sent = logs.send(found.step)[place]
+
+    def precedes(batch: Batch) -> bool:
+        return batch.writer == sent.writer and batch.sequence + len(batch.offsets) == sent.sequence
+
+    is_lacking = place in logs and not any(map(precedes, logs[place].batches))
+    if found.step.producer != PLAIN and is_lacking and any(map(precedes, refused)):
+        yield _refused(place, _UNKNOWN)
 
 
 @predicts("Produce")

@@ -12,6 +12,8 @@ KNOWN: Final = (
         "[get the same error](../design/produce.md#behind-a-refusal). Kafka sends OUT_OF_ORDER_SEQUENCE_NUMBER, or appends "
         "them if the partition does not know the producer.",
         "librdkafka would fail its transaction, store records twice, or take the refused batch for written.",
+        writes.behind_refusal,
+        diverges=True,
     ),
     Known(
         "ListTransactions",
