@@ -6,15 +6,16 @@ coordinator then asks the group and appends the records in one step.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Set
 from typing import Final
 
+from raftkafka.group.consumer.commits import IsOutdated
 from raftkafka.group.records import CommittedOffset, OffsetRecord, expiry_of
 from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.encoding.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NO_TOPIC_ID, TimestampMs, TopicId
+from raftkafka.model.ids import NO_TOPIC_ID, PartitionIndex, TimestampMs, TopicId
 from raftkafka.model.slices import sliced, sliced_rows
 
 WhyNot = Callable[[api.OffsetCommitTopic, api.OffsetCommitPartition], ErrorCode]
@@ -30,21 +31,23 @@ class CommitPlan:
     records: tuple[OffsetRecord, ...]
     topics: tuple[api.OffsetCommitTopicResponse, ...]
     reaches_group: bool
+    unwritten: Set[tuple[str, PartitionIndex]]
+    """The partitions that `why_not` has let pass, but that are refused for their metadata or as outdated."""
 
     def stored(self, code: ErrorCode) -> api.OffsetCommitResponse:
         """The response, given the outcome of appending the records."""
-        return api.OffsetCommitResponse(topics=self.topics) if code is _NONE else self._with(code, instead_of=(_NONE,))
+        return api.OffsetCommitResponse(topics=self.topics) if code is _NONE else self._with(code, also_for=frozenset())
 
     def refused(self, code: ErrorCode) -> api.OffsetCommitResponse:
-        """The response if the client may not commit. As in Kafka, the size of the metadata does not matter then."""
-        return self._with(code, instead_of=(_NONE, _TOO_LARGE))
+        """The response if the client may not commit. As in Kafka, only the verdicts of `why_not` precede `code`."""
+        return self._with(code, also_for=self.unwritten)
 
-    def _with(self, code: ErrorCode, *, instead_of: tuple[ErrorCode, ...]) -> api.OffsetCommitResponse:
+    def _with(self, code: ErrorCode, *, also_for: Set[tuple[str, PartitionIndex]]) -> api.OffsetCommitResponse:
         topics: list[api.OffsetCommitTopicResponse] = []
         for topic in sliced(self.topics):
             rows = [
                 api.OffsetCommitPartitionResponse(partition=each.partition, error_code=code)
-                if each.error_code in instead_of
+                if each.error_code is _NONE or (topic.name, each.partition) in also_for
                 else each
                 for each in sliced_rows(topic.partitions)
             ]
@@ -60,10 +63,12 @@ def plan_commit(
     metadata_max_bytes: int,
     now_ms: TimestampMs,
     known_partitions: Callable[[str], int] = lambda _: 0,
+    is_outdated: IsOutdated | None = None,
 ) -> CommitPlan:
     """Each offset gets the id that its topic has in `topic_ids`, and the `known_partitions` of that topic."""
     records: list[OffsetRecord] = []
     topics: list[api.OffsetCommitTopicResponse] = []
+    unwritten: set[tuple[str, PartitionIndex]] = set()
     reaches_group = not any(topic.partitions for topic in request.topics)
     expiry_ms = expiry_of(request.retention_time_ms, now_ms=now_ms)
     for topic in sliced(request.topics):
@@ -76,6 +81,10 @@ def plan_commit(
                 reaches_group = True
                 if metadata and is_too_long(metadata, metadata_max_bytes):
                     refusal = _TOO_LARGE
+                elif is_outdated and topic.topic_id == NO_TOPIC_ID and is_outdated(topic_id, each.partition):
+                    refusal = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+                if refusal is not _NONE:
+                    unwritten.add((topic.name, each.partition))
             answers.append(api.OffsetCommitPartitionResponse(partition=each.partition, error_code=refusal))
             if refusal is _NONE:
                 value = CommittedOffset(
@@ -91,7 +100,7 @@ def plan_commit(
                     OffsetRecord(group_id=request.group_id, topic=topic.name, partition=each.partition, value=value)
                 )
         topics.append(api.OffsetCommitTopicResponse(name=topic.name, partitions=tuple(answers)))
-    return CommitPlan(records=tuple(records), topics=tuple(topics), reaches_group=reaches_group)
+    return CommitPlan(records=tuple(records), topics=tuple(topics), reaches_group=reaches_group, unwritten=unwritten)
 
 
 def refused_commit(request: api.OffsetCommit, code: ErrorCode) -> api.OffsetCommitResponse:

@@ -29,6 +29,7 @@ from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.commits import CommitPlan, WhyNot, plan_commit
+from raftkafka.group.consumer.commits import IsOutdated
 from raftkafka.group.effects import GroupState
 from raftkafka.group.records import GroupLogRecord, encode_checked
 from raftkafka.metadata.changes import Changes
@@ -78,7 +79,7 @@ class GroupCoordinator(Shards[GroupShard]):
         self._rebalances_before = 0
         store.subscribe(self._on_change)
 
-    def plan_commit(self, request: OffsetCommit, why_not: WhyNot) -> CommitPlan:
+    def plan_commit(self, request: OffsetCommit, why_not: WhyNot, is_outdated: IsOutdated | None = None) -> CommitPlan:
         """For the topics of the current image. May pause."""
         image, shard = self._store.image, self.serving(request.group_id)
 
@@ -91,6 +92,7 @@ class GroupCoordinator(Shards[GroupShard]):
             why_not,
             topic_ids=image.topic_ids,
             known_partitions=known_partitions,
+            is_outdated=is_outdated,
             metadata_max_bytes=self._settings.offset_metadata_max_bytes,
             now_ms=self._clock.now_ms(),
         )

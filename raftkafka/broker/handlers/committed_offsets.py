@@ -22,7 +22,6 @@ from raftkafka.broker.responses.pending import Outcome, Pending, mapped
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.commits import CommitPlan, refused_commit
-from raftkafka.group.consumer.commits import IsOutdated
 from raftkafka.metadata.decide import restoring_topics
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.api.committed_offsets import (
@@ -114,7 +113,7 @@ class CommittedOffsetsHandler:
         """
         while True:
             shard, image = self._coordinator.shard_of(request.group_id), self._store.image
-            plan = self._coordinator.plan_commit(request, partial(_why_not, image, shard.outdated_commits(request)))
+            plan = self._coordinator.plan_commit(request, partial(_why_not, image), shard.outdated_commits(request))
             rows = shard.log.encoded(plan.records)
             if self._has_same_topics(request, image):
                 return plan, rows, image
@@ -295,23 +294,17 @@ def _awaits_offsets(image: Image, wanted: OffsetFetchGroup) -> bool:
     return any(map(restoring_topics.awaits_group_offsets, topics))
 
 
-def _why_not(
-    image: Image, is_outdated: IsOutdated | None, topic: OffsetCommitTopic, each: OffsetCommitPartition
-) -> ErrorCode:
+def _why_not(image: Image, topic: OffsetCommitTopic, each: OffsetCommitPartition) -> ErrorCode:
     known = image.topic_by_name(topic.name)
-    return why_not_offset(known, topic.topic_id, is_outdated, each.partition)
+    return why_not_offset(known, topic.topic_id, each.partition)
 
 
-def why_not_offset(
-    known: Topic | None, asked_id: TopicId, is_outdated: IsOutdated | None, partition: PartitionIndex
-) -> ErrorCode:
+def why_not_offset(known: Topic | None, asked_id: TopicId, partition: PartitionIndex) -> ErrorCode:
     """Whether an offset may be committed in the `known` topic. `asked_id` is the topic's id in the request, if any."""
     if asked_id != NO_TOPIC_ID and (known is None or known.topic_id != asked_id):
         # The topic was deleted, even if a new one has its name.
         return ErrorCode.UNKNOWN_TOPIC_ID
     if known is None or not 0 <= partition < len(known.partitions) or restoring_topics.is_restoring(known):
-        return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    if is_outdated is not None and asked_id == NO_TOPIC_ID and is_outdated(known.topic_id, partition):
         return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     return _NONE
 

@@ -49,7 +49,9 @@ def admit(
     shard = services.groups.serving(group_id)
     if shard is None or services.holds_commit(request) or not broker.may(context, _READ, _GROUP, group_id):
         return None
-    image, is_outdated = broker.store.image, shard.outdated_commits(request)
+    if shard.outdated_commits(request) is not None:
+        return None
+    image = broker.store.image
     records: list[OffsetRecord] = []
     expiry_ms = expiry_of(request.retention_time_ms, now_ms=now_ms)
     key: Any
@@ -62,7 +64,7 @@ def admit(
             return None
         known = shard.known_partitions(group_id, topic)
         for partition, offset, epoch, metadata in offsets:
-            if why_not_offset(topic, asked_id, is_outdated, partition) is not _NONE:
+            if why_not_offset(topic, asked_id, partition) is not _NONE:
                 return None
             if metadata and is_too_long(metadata, shard.parts.node.settings.offset_metadata_max_bytes):
                 return None

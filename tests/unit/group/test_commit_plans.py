@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from raftkafka.group.commits import plan_commit, refused_commit
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetCommitPartition, OffsetCommitTopic
 from raftkafka.model.errors import ErrorCode
@@ -44,6 +46,20 @@ def test_only_accepted_partitions_are_written_and_share_the_outcome_of_the_write
 def test_a_refusal_by_the_group_hides_the_size_of_the_metadata_but_not_an_unknown_topic():
     response = plan(t=["long", None], unknown=[None]).refused(E.ILLEGAL_GENERATION)
     assert codes(response) == {"t": [E.ILLEGAL_GENERATION] * 2, "unknown": [UNKNOWN]}
+
+
+def test_an_outdated_offset_is_not_written_and_a_fenced_client_is_still_told_so():
+    def planned(asked):
+        rules = {"topic_ids": {"t": b"new"}, "metadata_max_bytes": 3, "now_ms": 1}
+        return plan_commit(asked, lambda *_: E.NONE, is_outdated=lambda *place: place == (b"new", 0), **rules)
+
+    found = planned(request(t=[None, None]))
+    assert [each.partition for each in found.records] == [1]
+    assert codes(found.stored(E.NOT_COORDINATOR)) == {"t": [UNKNOWN, E.NOT_COORDINATOR]}
+    assert codes(found.refused(E.INVALID_PRODUCER_EPOCH)) == {"t": [E.INVALID_PRODUCER_EPOCH] * 2}
+    by_name = request(t=[None])
+    assert (planned(by_name).reaches_group, planned(by_name).records) == (True, ())
+    assert len(planned(replace(by_name, topics=(replace(by_name.topics[0], topic_id=b"new"),))).records) == 1
 
 
 def test_a_commit_reaches_its_group_unless_all_its_partitions_are_refused_before():

@@ -6,7 +6,6 @@ from tests.conformance.histories.client import about
 from tests.conformance.histories.difference import Difference
 from tests.conformance.histories.expected.logs import Logs, topic_of
 from tests.conformance.histories.expected.predicting import Predictions, only, predicts
-from tests.conformance.histories.verdicts import is_refusal
 
 
 @predicts("InitProducerId")
@@ -50,7 +49,10 @@ def commit_to_no_group(found: Difference) -> Predictions:
 
 @predicts("OffsetCommit", "TxnOffsetCommit")
 def commit_for_deleted_topic(found: Difference) -> Predictions:
-    """A member holds its partitions, also those that it must release, until its epoch changes."""
+    """A member holds its partitions, also those that it must release, until its epoch changes.
+
+    A static member that has left for a while, with epoch -2, keeps them.
+    """
     step, epoch = found.step, None
     if step.member is None or step.version >= 10:
         return
@@ -63,16 +65,14 @@ def commit_for_deleted_topic(found: Difference) -> Predictions:
         elif "group epochs" in answer and earlier.group == step.group:
             epochs = dict(answer["group epochs"])
             name = max([each for each in epochs if each.rstrip("'") == symbol], default=None)  # its newest id
-            if (latest := epochs.get(name)) != epoch:
+            if (latest := epochs.get(name)) not in (epoch, -2):
                 epoch, held, gone = latest, set(), set()
             held.update(dict(answer["group assignments"]).get(name, ()))
     codes = {place: found.kafkas_answer.get(f"{place} error") for place in step.places if place not in held}
-    outdated = [place for place, code in codes.items() if place.partition("/")[2] in gone and not is_refusal(code)]
-    refused = {f"{place} error": "UNKNOWN_TOPIC_OR_PARTITION" for place in outdated}
-    yield refused
-    # A request without an accepted offset begins no transaction.
-    if refused and step.api == "TxnOffsetCommit" and "NONE" not in found.our_answer.values():
-        yield refused | Logs(found.our_past).transactions.get(step.producer, {})
+    # Whether an older member epoch will do depends only on the offsets that are stored.
+    passed = ("NONE", "STALE_MEMBER_EPOCH", "ILLEGAL_GENERATION")
+    outdated = [place for place, code in codes.items() if place.partition("/")[2] in gone and code in passed]
+    yield {f"{place} error": "UNKNOWN_TOPIC_OR_PARTITION" for place in outdated}
 
 
 @predicts("OffsetFetch")
