@@ -158,6 +158,18 @@ async def test_a_leader_that_returns_without_an_uncommitted_batch_asks_for_it(cl
     assert await codes(client, 1, 2, 3) == [E.NONE] * 3
 
 
+async def test_a_leader_that_returns_amid_the_retries_of_lost_batches_asks_for_the_first(client):
+    partition = client.node.partitions[0]
+    await codes(client, 0)
+    lead(partition, replicas=(1, 2), isr=(1, 2))
+    assert await codes(await Client.connect(client.node), 1, 2, 3) + await codes(client, 1) == []
+    partition.follow(next_state(partition))
+    partition.log.truncation.truncate_to(partition.high_watermark)
+    lead(partition, replicas=(1,), isr=(1,))
+    assert await codes(client, 2, 3) == [E.NOT_LEADER_OR_FOLLOWER] * 3
+    assert await codes(client, 1, 2, 3) == [E.NONE] * 3
+
+
 def test_topics_that_a_producer_writes_in_step_each_pass_their_refusal_on():
     refused = refused_batches.RefusedBatches()
     first, second = [[replace(row(0, numbered(batch)), topic_id=each) for each in (b"a", b"b")] for batch in (0, 1)]
