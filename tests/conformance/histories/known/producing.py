@@ -90,6 +90,12 @@ KNOWN: Final = (
         "Checking a batch takes that much memory.",
     ),
     Known(
+        "very many transactional ids",
+        "A partition of `__transaction_state` has at most 100,000 ids. InitProducerId for another one gets "
+        "COORDINATOR_NOT_AVAILABLE until one has expired.",
+        "The coordinator holds them all in memory.",
+    ),
+    Known(
         "very many bad records",
         "One Produce response names up to a million bad records, and at least two of each batch. The first 10,000 have a "
         "message of their own. Kafka names and explains all. A client takes the others for valid, and they are named "
