@@ -34,6 +34,9 @@ from raftkafka.model.slices import sliced_sparsely
 from raftkafka.storage.read.log_reads import EmptyTail
 from raftkafka.storage.read.planned_read import ReadResult, read_off_loop
 
+MISSES_MAX: Final = 16
+"""A response counts as full after this many batches were too large for the rest of it. Each has cost a read."""
+
 _NONE: Final = ErrorCode.NONE
 
 
@@ -45,6 +48,7 @@ class FetchAnswer:
         "_checks",
         "_committed",
         "_deferred",
+        "_deferred_misses",
         "_downloads",
         "_held_bytes",
         "_rack_id",
@@ -82,7 +86,7 @@ class FetchAnswer:
         self._deferred: list[Deferred] = []
         self._with_empty: dict[FetchRow, Partition] = {}
         """The rows of a consumer whose entries have empty batches."""
-        self._held_bytes = self._downloads = self.offsets = self.size_bytes = 0
+        self._held_bytes = self._deferred_misses = self._downloads = self.offsets = self.size_bytes = 0
         self.leaves_backlog = False
         self.context = context
         self.session = session
@@ -274,7 +278,10 @@ class FetchAnswer:
             end = self._end_of(partition)
             read = None if deferred.planned is None else deferred.planned.outcome()
             if read is None or (read.unfit_bytes and deferred.is_first) or self._may_stall(row, read, end):
+                if self._deferred_misses >= MISSES_MAX:
+                    return
                 read = await self._read_again(deferred, end)
+                self._deferred_misses += not len(read.records)
                 if not self._may_serve(deferred):
                     return
             self._answers[row] = self._entry(row, partition, read)

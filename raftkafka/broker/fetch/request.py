@@ -14,7 +14,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from raftkafka.broker.fetch.answer import FetchAnswer
+from raftkafka.broker.fetch.answer import MISSES_MAX, FetchAnswer
 from raftkafka.broker.fetch.checks import (
     diverging,
     has_enough,
@@ -43,9 +43,6 @@ ROWS_MAX: Final = 1_000
 """An incremental response to a follower has at most this many partitions, because the follower decodes it at once. One
 that is full examines no more than these. The others stay due.
 """
-
-MISSES_MAX: Final = 16
-"""A response counts as full after this many batches were too large for the rest of it. Each has cost a read."""
 
 SMALL_BYTES: Final = 16 << 10
 """An attempt always does reads up to this size itself: deferring one takes longer than the read."""

@@ -7,6 +7,8 @@ from functools import partial
 
 import pytest
 
+from raftkafka.broker.fetch.answer import MISSES_MAX
+from raftkafka.broker.fetch.empty_batches import RecordSearch
 from raftkafka.broker.logs.cleaner import LogCleaner, LoopWorkers
 from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchResponse
 from raftkafka.model.context import RequestContext
@@ -33,9 +35,9 @@ async def world(make_world, monkeypatch):
     return world
 
 
-async def compacted(world, *replicas):
+async def compacted(world, *replicas, name="compacted"):
     """A log with one batch in each segment, of which the last two have a record."""
-    partition = await world.leading("compacted", *replicas, cleanup_policy="compact")
+    partition = await world.leading(name, *replicas, cleanup_policy="compact")
     for _ in range(EMPTIED + 2):
         world.send(partition, acks=1, records=memoryview(encode_records([(b"key", bytes(200), 500, ())])))
     await world.until(lambda: partition.log.flushed_offset == EMPTIED + 2)
@@ -78,6 +80,21 @@ async def test_a_consumer_gets_the_next_record_without_the_empty_batches_before_
 @pytest.mark.parametrize("max_bytes", [1, 3 * HEADER_BYTES + 1, (EMPTIED + 1) * HEADER_BYTES])
 async def test_the_first_batch_with_records_may_exceed_the_limit(world, max_bytes):
     assert await offsets_in(ask(world, await compacted(world), 0, max_bytes)) == [EMPTIED]
+
+
+@pytest.mark.parametrize(("max_bytes", "answered", "searched"), [(100, 1, 1 + MISSES_MAX), (1_000, 20, 20)])
+async def test_a_fetch_stops_searching_after_many_batches_were_too_large(
+    world, monkeypatch, max_bytes, answered, searched
+):
+    topic_ids = [(await compacted(world, name=f"t{each}-")).topic_partition.topic_id for each in range(20)]
+    rows = [FetchPartition(topic_id=each, partition=0, fetch_offset=0, max_bytes=max_bytes) for each in topic_ids]
+    searches, read = [], RecordSearch.read
+    monkeypatch.setattr(RecordSearch, "read", lambda *arguments: searches.append(arguments) or read(*arguments))
+    response = await world.fetch(
+        RequestContext(listener="PLAINTEXT", client_address="test"), Fetch(partitions=tuple(rows))
+    )
+    assert [bool(len(each.records)) for each in response.partitions] == [at < answered for at in range(20)]
+    assert len(searches) == searched
 
 
 async def test_a_follower_gets_one_segment_at_a_time(world):
