@@ -76,7 +76,7 @@ class FetchChecks:
             return partition
         if not leader.hw_serves_consumers() and (row.session.topics is Topics.NATIVE_IDS or leader.is_hidden):
             # An earlier leader may have reported a higher watermark. Several Kafka clients fail at this code, so they
-            # are served, and `respond` tells them the start of this epoch.
+            # are served, and `respond` tells them the end that this leader has inherited.
             raise ApiError(ErrorCode.OFFSET_NOT_AVAILABLE)
         return partition
 
@@ -193,7 +193,7 @@ def respond(
     is_stable = partition.log.producers.stable_below(high_watermark) == high_watermark >= log_start
     stable_offset = high_watermark if is_stable else partition.last_stable_offset
     if high_watermark < partition.appender.serves_from and not replica and partition.leader is not None:
-        high_watermark, stable_offset = _inherited_ends(partition, partition.leader.epoch_start_offset)
+        high_watermark, stable_offset = _inherited_ends(partition, partition.leader.inherited_end)
     return FetchPartitionResponse(
         topic_id=wanted.topic_id,
         partition=wanted.partition,
@@ -205,12 +205,12 @@ def respond(
     )
 
 
-def _inherited_ends(partition: Partition, epoch_start: Offset) -> tuple[Offset, Offset]:
+def _inherited_ends(partition: Partition, inherited_end: Offset) -> tuple[Offset, Offset]:
     """The high watermark and the last stable offset that a new leader has once its followers have its records.
 
-    No earlier leader has reported higher ones (I7). Lower ones would tell a consumer that it has read everything.
+    No earlier leader has committed more (I7). Lower ones would tell a consumer that it has read everything.
     """
-    producers, end = partition.log.producers, max(epoch_start, partition.high_watermark)
+    producers, end = partition.log.producers, max(inherited_end, partition.high_watermark)
     open_from = [first for first, marker in producers.decided if marker >= end]
     stable = min(end, next(iter(producers.undecided.values()), end), *open_from)
     return end, Offset(max(stable, partition.log.log_start_offset))

@@ -22,8 +22,8 @@ KNOWN: Final = (
     ),
     Known(
         "Fetch from a new leader",
-        "Until its followers have caught up, it reports the start of its epoch as the high watermark. Kafka reports the "
-        "lower one that it has.",
+        "Until its followers have the records with which it took over, it reports their end as the high watermark. Kafka "
+        "reports the lower one that it has.",
         "A consumer that reads to the end would stop before records that the previous leader has acknowledged.",
     ),
     Known(

@@ -189,6 +189,24 @@ async def test_a_kafka_client_of_a_new_leader_gets_committed_records_and_no_lowe
     assert len(only(await pending).records)
 
 
+@pytest.mark.parametrize(("inherited", "own"), [(0, 2), (1, 2)])
+async def test_a_leader_that_stays_does_not_report_its_own_uncommitted_records(world, inherited, own):
+    world.start_brokers(1, 2, 3)
+    world.run()
+    partition = await world.leading("moving", 1, 2, 3)
+    for _ in range(inherited):
+        world.send(partition, acks=1)
+    world.set_leader(partition.topic_partition, 2)
+    world.set_leader(partition.topic_partition, 1)
+    for _ in range(own):
+        world.send(partition, acks=1)
+    world.reassign(partition.topic_partition, 1, 2)
+    await world.until(lambda: partition.leader_epoch == 3)
+    assert (partition.high_watermark, partition.leader.epoch_start_offset) == (0, inherited + own)
+    entry = only(world.ask(partition, 0, context=kafka_client()))
+    assert (entry.error_code, entry.high_watermark, entry.last_stable_offset) == (ErrorCode.NONE, inherited, inherited)
+
+
 @pytest.mark.parametrize(("marker_offset", "stable_offset"), [(None, 1), (2, 3), (3, 1)])
 async def test_a_new_leader_reports_the_stable_offset_of_its_epochs_start(world, shared, marker_offset, stable_offset):
     for _ in range(3):
