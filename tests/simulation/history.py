@@ -76,6 +76,7 @@ class Watermark(NamedTuple):
     reader: str
     partition: ClientPartition
     high_watermark: int
+    speaks_kafka: bool = False
 
 
 class Assigned(NamedTuple):
@@ -115,6 +116,8 @@ class Led(NamedTuple):
     node: str
     partition: NodePartition
     leader_epoch: int
+    uncommitted_end: int | None = None
+    """The end that it has inherited, if its high watermark was lower."""
 
 
 class Applied(NamedTuple):

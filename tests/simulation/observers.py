@@ -143,7 +143,8 @@ def observing(first: World) -> Iterator[None]:
         key = self.topic_partition
         lead(self, state, **others)
         if self.leader is not None:
-            here().history.led.append(Led(loop.now, host, (key.topic_id, key.partition), self.leader_epoch))
+            end = self.leader.inherited_end if self.high_watermark < self.leader.inherited_end else None
+            here().history.led.append(Led(loop.now, host, (key.topic_id, key.partition), self.leader_epoch, end))
             first.trace("lead", host, str(self), self.leader_epoch)
 
     MetadataStore.apply = observed_apply  # type: ignore[method-assign]

@@ -337,6 +337,26 @@ def test_every_checker_has_a_planted_violation() -> None:
     assert {invariant for invariant, _ in PLANTED} == set(CHECKERS)
 
 
+@pytest.mark.parametrize(
+    ("speaks_kafka", "committed", "shown", "is_sound"),
+    [
+        (True, 4, (2, 5, 4), True),
+        (False, 4, (2, 5, 4), False),
+        (True, 5, (2, 5, 4), False),
+        (True, 4, (2, 6, 4), False),
+        (True, 4, (2, 5, 1), False),
+    ],
+)
+def test_only_an_inherited_end_that_was_not_committed_may_be_taken_back(
+    speaks_kafka: bool, committed: int, shown: tuple[int, ...], is_sound: bool
+) -> None:
+    history = History()
+    history.led = [Led(1.0, "node1", ID, 1, uncommitted_end=5)]
+    history.counted = [Counted(1.1, "node1", ID, 1, committed, (), ())]
+    history.watermarks = [Watermark(1.2, "c1", HERE, each, speaks_kafka) for each in shown]
+    assert (not list(CHECKERS["I7"](history))) == is_sound
+
+
 def test_a_disk_that_lost_what_it_had_excuses_its_own_node_alone() -> None:
     history = sound()
     lack_what_is_committed(history)

@@ -275,7 +275,7 @@ class Workload:
             await self._read_as(f"c{self._readers}", random, until=until)
 
     async def _read_as(self, name: str, random: Random, *, until: float) -> None:
-        world = self.world
+        world, connect = self.world, self._connect()
         consumer = Consumer(
             world.bootstrap,
             client_id=name,
@@ -287,7 +287,7 @@ class Workload:
             metadata_max_age_ms=random.choice([2_000, 300_000]),
             connect_timeout_ms=1_000,
             busy_poll_us=0,
-            connect=self._connect(),
+            connect=connect,
             random=Random(random.getrandbits(64)),
         )
         await consumer.start()
@@ -315,7 +315,7 @@ class Workload:
                 watermark = consumer.high_watermark(partition)
                 if watermark is not None:
                     world.history.watermarks.append(
-                        Watermark(world.loop.now, name, (TOPIC, partition.partition), watermark)
+                        Watermark(world.loop.now, name, (TOPIC, partition.partition), watermark, connect is not None)
                     )
         await consumer.stop()
 

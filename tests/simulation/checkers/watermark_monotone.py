@@ -1,4 +1,4 @@
-"""I7: the high watermark shown to a consumer never goes back."""
+"""I7: the high watermark shown to a consumer never goes back, except a Kafka client's from an end that was not committed."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from tests.simulation.history import History
 def check(history: History) -> Iterator[str]:
     if len(history.lossy) >= history.min_insync_replicas:
         return
+    abandoned = _abandoned_ends(history)
     highest: dict[object, tuple[int, float]] = {}
     for event in history.watermarks:
         if event.partition[0] in history.deleted:
@@ -21,5 +22,15 @@ def check(history: History) -> Iterator[str]:
                 f"I7: {event.partition}: {event.reader} was shown {known} at {at:.3f} "
                 f"and {event.high_watermark} at {event.at:.3f}"
             )
-        else:
+        elif not (event.speaks_kafka and (event.partition[1], event.high_watermark) in abandoned):
             highest[key] = event.high_watermark, event.at
+
+
+def _abandoned_ends(history: History) -> set[tuple[int, int]]:
+    """The partition numbers and the ends that a leader has inherited, and has not committed in its epoch."""
+    reached = {(each.partition, each.leader_epoch): each.high_watermark for each in history.counted}
+    return {
+        (each.partition[1], end)
+        for each in history.led
+        if (end := each.uncommitted_end) is not None and reached.get((each.partition, each.leader_epoch), 0) < end
+    }
