@@ -25,7 +25,7 @@ PIP := $(BIN)/python -m pip --disable-pip-version-check $(shell test -t 2 || ech
 CHECKS := tools/checks.mk tools/conformance.mk
 include tools/install.mk tools/lint.mk tools/coverage.mk
 
-.PHONY: help help-checks demo test ci-parts release-check bench docs dist wheels clean distclean
+.PHONY: help help-checks demo test ci-parts nightly release-check bench docs dist wheels clean distclean
 
 # Prints the targets of the files $(1) that have a comment after two hashes.
 list = sed -n 's/^\([a-z-]*\):[^\#]*\#\# \(.*\)/  make \1\t\2/p' $(1) | sort | expand -t $(2)
@@ -34,7 +34,7 @@ help:
 	@$(call list,$(filter-out $(CHECKS),$(MAKEFILE_LIST)),22)
 	@echo; echo "CONTRIBUTING.md explains these targets and their variables."
 
-help-checks: ## list the larger checks, which CI and the release check run
+help-checks: ## list the larger checks, which CI, the nightly searches and the release check run
 	@$(call list,$(CHECKS),26)
 	@echo "tests/features.md and docs/internals/verification.md explain them."
 
@@ -76,8 +76,12 @@ include $(CHECKS)
 ci-parts: $(VENV)/.installed-dev $(VENV)/.installed-docs $(VENV)/.installed-browser ## what .ci/run runs after `make test`; PARTS selects some
 	@$(BIN)/python -m tools.checks ci $(PARTS)
 
-# As root. It resumes an unfinished run. PARTS="name ..." selects parts.
-release-check: $(VENV)/.installed-dev $(VENV)/.installed-docs $(VENV)/.installed-browser ## every check, with fresh seeds and all versions
+# As root. Both resume an unfinished run. PARTS="name ..." selects parts.
+nightly: $(VENV)/.installed-dev $(VENV)/.installed-docs $(VENV)/.installed-browser ## the searches with fresh seeds
+	@bash .ci/prepare release
+	@$(BIN)/python -m tools.checks nightly $(PARTS)
+
+release-check: $(VENV)/.installed-dev $(VENV)/.installed-docs $(VENV)/.installed-browser ## every test and every version, with fixed seeds
 	@bash .ci/prepare release
 	@$(BIN)/python -m tools.checks release $(PARTS)
 

@@ -1,4 +1,4 @@
-# The larger checks, one at a time. `make ci-parts` and `make release-check` run them as parts (tools/checks/).
+# The larger checks, one at a time. `make ci-parts`, `make nightly` and `make release-check` run them as parts (tools/checks/).
 
 .PHONY: test-all sim enumerate mutants sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz fuzz-compiled chaos
 .PHONY: test-console test-alerts test-runbooks test-systemd test-containers test-chart test-upgrade test-pythons

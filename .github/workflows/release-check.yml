@@ -1,8 +1,6 @@
 name: Release check
 
 on:
-  schedule:
-    - cron: "17 2 * * 6"
   workflow_dispatch:
 
 permissions:

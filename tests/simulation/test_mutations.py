@@ -36,7 +36,7 @@ def test_there_are_at_least_twenty() -> None:
 @pytest.mark.core
 @pytest.mark.parametrize("scenario", scenarios.HUNTS)
 def test_every_bug_still_fits_the_code(scenario: str) -> None:
-    """A bug replaces code by its name, and the search for all bugs runs only before a release."""
+    """A bug replaces code by its name, and the search for all bugs runs only in `make nightly`."""
     for hunt in scenarios.HUNTS[scenario].by_name.values():
         with hunt.bug():
             pass

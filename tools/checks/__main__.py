@@ -1,4 +1,4 @@
-"""Runs the parts of `.ci/run` or of `make release-check`, and prints one table."""
+"""Runs the parts of `.ci/run`, `make nightly` or `make release-check`, and prints one table."""
 
 from __future__ import annotations
 
@@ -10,13 +10,15 @@ import sys
 from collections.abc import Sequence
 from contextlib import closing, suppress
 from pathlib import Path
+from types import ModuleType
 
-from tools.checks import ci, release
+from tools.checks import ci, nightly, release
+from tools.checks.inputs import DIGESTS, Inputs
 from tools.checks.part import ROOT, Part
 from tools.checks.record import Record, source_of
 from tools.checks.runner import Runner
 
-LEVELS = {"ci": ci, "release": release}
+LEVELS = {"ci": ci, "nightly": nightly, "release": release}
 SHOWN_LINES = 150
 """How much of a failed part's log is printed."""
 
@@ -31,8 +33,12 @@ def main(arguments: Sequence[str], root: Path = ROOT) -> int:
         return 0
 
     saved = root / "build" / "checks" / given.level / "record.json"
-    counted = None if given.keep else source
-    record = Record(ci.SEED) if level is ci else _resumed(saved, names, counted, afresh=given.fresh)
+    counted = None if given.keep or level is nightly else source
+    record = _record_of(level, saved, afresh=given.fresh)
+    inputs = Inputs(level.PARTS if level is ci else (), root)
+    if not given.parts and (unchanged := list(filter(inputs.are_unchanged, names))):
+        print(f"These parts have passed with the same inputs, and are left out: {' '.join(unchanged)}")
+        chosen = [part for part in chosen if part.name not in unchanged]
     record.save(saved)
     seeds = dict.fromkeys(("RAFTKAFKA_SEED", "PYTHONHASHSEED"), str(record.seed))
     environment = {**_environment(root), **level.ENVIRONMENT, **seeds}
@@ -52,6 +58,8 @@ def main(arguments: Sequence[str], root: Path = ROOT) -> int:
         if verdict == "FAILED" and (log := runner.log_of(part.name)).exists():
             print(f"\nThe end of {log}:", *log.read_text(errors="replace").splitlines()[-SHOWN_LINES:], sep="\n")
     print(f"\n{record.table(names, counted)}\n")
+    if level is ci and inputs.save({name: record.verdict(name, counted) == "passed" for name in record.attempts}):
+        print(f"Commit {DIGESTS}, so that later runs can leave out the parts whose inputs stay the same.")
     print(f"parts: {verdicts.count('passed')} passed, {verdicts.count('FAILED')} failed")
     return 0 if set(verdicts) == {"passed"} else 1
 
@@ -62,8 +70,8 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("parts", nargs="*", default=[], help="run only these parts")
     parser.add_argument("--list", action="store_true", help="print the commands and run nothing")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="parts at a time")
-    parser.add_argument("--fresh", action="store_true", help="forget an unfinished release check, and draw new seeds")
-    parser.add_argument("--keep", action="store_true", help="also count the parts that passed on earlier commits")
+    parser.add_argument("--fresh", action="store_true", help="forget an unfinished run")
+    parser.add_argument("--keep", action="store_true", help="in the release check, count the passes of earlier commits")
     given = parser.parse_intermixed_args(arguments)
     names = [part.name for part in LEVELS[given.level].PARTS]
     if unknown := [name for name in given.parts if name not in names]:
@@ -73,12 +81,13 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     return given
 
 
-def _resumed(saved: Path, names: Sequence[str], source: str | None, *, afresh: bool) -> Record:
-    """The seeds stay until every part has passed with them, so that a second run cannot dodge a failure."""
-    if saved.exists() and not afresh:
-        record = Record.load(saved)
-        if any(record.verdict(name, source) != "outdated" for name in names):
-            return record
+def _record_of(level: ModuleType, saved: Path, *, afresh: bool) -> Record:
+    """A search keeps its seeds until every part has passed with them, so that a second run cannot dodge a failure."""
+    earlier = Record.load(saved) if saved.exists() and not afresh and level is not ci else None
+    if level is not nightly:
+        return earlier if earlier is not None and earlier.seed == ci.SEED else Record(ci.SEED)
+    if earlier is not None and any(earlier.verdict(part.name, None) != "passed" for part in level.PARTS):
+        return earlier
     return Record(seed=10_000_000 + secrets.randbelow(100_000) * 10_000)
 
 

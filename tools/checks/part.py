@@ -18,6 +18,8 @@ class Part:
     """For the shell. $RAFTKAFKA_SEED is the run's first seed."""
     needs: str = ""
     """Targets of the Makefile, separated by spaces."""
+    inputs: str = ""
+    """Paths besides its tests, separated by spaces. If it has some, CI runs it only after one of them has changed."""
     is_patient: bool = False
     """Nothing in it depends on the real clock, so it runs on the processor time that the other parts leave."""
 

@@ -1,4 +1,4 @@
-"""What a run has shown so far. It is saved after each part, so that a release check can be resumed."""
+"""What a run has shown so far. It is saved after each part, so that a long run can be resumed."""
 
 from __future__ import annotations
 
@@ -13,17 +13,22 @@ from pathlib import Path
 from tools.checks.runner import Outcome
 
 
+def _git(root: Path, *arguments: str) -> bytes:
+    return subprocess.run(["git", *arguments], cwd=root, check=True, stdout=subprocess.PIPE).stdout
+
+
+def files_in(root: Path, *arguments: str) -> list[Path]:
+    """The existing files that `git ls-files` lists with these arguments, without the ignored ones."""
+    names = _git(root, "ls-files", "-z", "--exclude-standard", *arguments).split(b"\0")[:-1]
+    return sorted({path for name in names if (path := root / os.fsdecode(name)).is_file()})
+
+
 def source_of(root: Path) -> str:
     """The commit, and a digest of the uncommitted changes if there are any."""
-
-    def git(*arguments: str) -> bytes:
-        return subprocess.run(["git", *arguments], cwd=root, check=True, stdout=subprocess.PIPE).stdout
-
-    commit = git("rev-parse", "HEAD").decode()[:8]
-    changes = git("diff", "HEAD", "--binary")
-    for name in git("ls-files", "-z", "--others", "--exclude-standard").split(b"\0")[:-1]:
-        path = root / os.fsdecode(name)
-        changes += name + (path.read_bytes() if path.is_file() else b"")
+    commit = _git(root, "rev-parse", "HEAD").decode()[:8]
+    changes = _git(root, "diff", "HEAD", "--binary")
+    for path in files_in(root, "--others"):
+        changes += bytes(path) + path.read_bytes()
     return f"{commit}+{hashlib.sha256(changes).hexdigest()[:6]}" if changes else commit
 
 
@@ -32,6 +37,7 @@ class Attempt:
     has_passed: bool
     seconds: float
     source: str
+    processor_s: float = 0.0
 
 
 @dataclass
@@ -52,7 +58,8 @@ class Record:
         draft.replace(path)
 
     def add(self, outcome: Outcome, source: str) -> None:
-        self.attempts.setdefault(outcome.name, []).append(Attempt(outcome.has_passed, outcome.seconds, source))
+        attempt = Attempt(outcome.has_passed, outcome.seconds, source, outcome.processor_s)
+        self.attempts.setdefault(outcome.name, []).append(attempt)
 
     def verdict(self, name: str, source: str | None) -> str:
         """A pass counts only for the source that it ran on, unless `source` is None."""
@@ -64,12 +71,16 @@ class Record:
         return "passed" if source in (None, last.source) else "outdated"
 
     def table(self, names: Sequence[str], source: str | None) -> str:
-        rows = [("part", "result", "time", "commit", "earlier failures")]
+        rows = [("part", "result", "time", "processor", "commit", "earlier failures")]
         for name in names:
             attempts = self.attempts.get(name, [])
             earlier, last = attempts[:-1], attempts[-1] if attempts else None
-            took = "{}:{:02}".format(*divmod(round(last.seconds), 60)) if last else ""
+            ran = (_minutes(last.seconds), _minutes(last.processor_s), last.source) if last else ("", "", "")
             failures = sum(not each.has_passed for each in earlier)
-            rows.append((name, self.verdict(name, source), took, last.source if last else "", str(failures or "")))
+            rows.append((name, self.verdict(name, source), *ran, str(failures or "")))
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
         return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+
+
+def _minutes(seconds: float) -> str:
+    return "{}:{:02}".format(*divmod(round(seconds), 60))

@@ -25,6 +25,8 @@ class Outcome:
     name: str
     has_passed: bool
     seconds: float
+    processor_s: float
+    """Of its commands, and of the processes that they have waited for."""
 
 
 class Runner:
@@ -37,6 +39,7 @@ class Runner:
         self._stopping = threading.Event()
         self._making = threading.Lock()  # the targets share .venv and Maven's repository
         self._made: set[str] = set()
+        self._spent = threading.local()  # each running part has a thread
 
     def log_of(self, name: str) -> Path:
         return self._logs / f"{name}.log"
@@ -56,12 +59,12 @@ class Runner:
 
     def _run_part(self, part: Part) -> Outcome:
         began = time.monotonic()
-        deadline = began + self._limit_s
+        deadline, self._spent.processor_s = began + self._limit_s, 0.0
         with self.log_of(part.name).open("w", buffering=1) as log:
             has_passed = all(self._make(target, log, deadline) for target in part.needs.split()) and all(
                 self._call(command, log, deadline, niceness=19 if part.is_patient else 0) for command in part.commands
             )
-        return Outcome(part.name, has_passed, time.monotonic() - began)
+        return Outcome(part.name, has_passed, time.monotonic() - began, self._spent.processor_s)
 
     def _make(self, target: str, log: TextIO, deadline: float) -> bool:
         if target not in self._made:
@@ -81,11 +84,14 @@ class Runner:
             stderr=subprocess.STDOUT,
             process_group=0,
         )
-        while process.poll() is None:
+        while not (ended := os.wait4(process.pid, os.WNOHANG))[0]:
             if self._stopping.wait(0.05) or time.monotonic() > deadline:
                 _end(process)
                 print("interrupted" if self._stopping.is_set() else f"not done after {self._limit_s:g} s", file=log)
                 return False
+        _, status, usage = ended
+        process.returncode = os.waitstatus_to_exitcode(status)
+        self._spent.processor_s += usage.ru_utime + usage.ru_stime
         if process.returncode:
             print(f"exit code {process.returncode}: {command}", file=log)
         return process.returncode == 0

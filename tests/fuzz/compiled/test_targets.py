@@ -1,4 +1,4 @@
-"""Only the release check fuzzes. These tests notice earlier that a target no longer fits the code."""
+"""Only `make nightly` fuzzes. These tests notice earlier that a target no longer fits the code."""
 
 import subprocess
 import sys

@@ -1,15 +1,18 @@
-"""The runner of CI and of the release check: nothing is left out, and nothing red looks green."""
+"""The runner of CI, the nightly searches and the release check: nothing is left out, and nothing red looks green."""
 
 import os
 import subprocess
+import sys
 from collections import Counter
+from dataclasses import replace
 
 import pytest
 
 from tests.support.plugins.levels import possible_levels
-from tools.checks import ci, release
+from tools.checks import ci, nightly, release
 from tools.checks.__main__ import main
 from tools.checks.part import ROOT, Part
+from tools.checks.record import files_in
 from tools.checks.runner import Runner
 
 pytestmark = pytest.mark.long
@@ -27,7 +30,7 @@ def check(tmp_path, monkeypatch):
         Part(name, commands=(f"echo {name} $RAFTKAFKA_SEED >>build/ran", f"test ! -e build/break-{name} | cat", "true"))
         for name in "abc"
     ]
-    for level in (ci, release):
+    for level in (ci, nightly, release):
         monkeypatch.setattr(level, "PARTS", parts)
 
     def check(*arguments):
@@ -42,22 +45,30 @@ def test_ci_runs_every_part_with_the_same_seed_each_time(check, monkeypatch):
     assert check("ci") == check("ci") == (0, {"a": "1", "b": "1", "c": "1"})
 
 
-def test_a_failure_fails_the_run_and_only_its_part_is_repeated(check, tmp_path, capsys):
+@pytest.mark.parametrize("level", ["nightly", "release"])
+def test_a_failure_fails_the_run_and_only_its_part_is_repeated(check, tmp_path, capsys, level):
     (tmp_path / "build/break-b").touch()
-    code, seeds = check("release")
+    code, seeds = check(level)
     assert (code, set(seeds)) == (1, set("abc"))
     assert "exit code 1: test ! -e build/break-b" in capsys.readouterr().out
     (tmp_path / "build/break-b").unlink()
-    assert check("release") == (0, {"b": seeds["b"]})
+    assert check(level) == (0, {"b": seeds["b"]})
     row = next(line.split() for line in capsys.readouterr().out.splitlines() if line.startswith("b "))
     assert (row[1], row[-1]) == ("passed", "1")
 
 
-def test_a_change_outdates_the_passes_but_keeps_the_seeds_of_an_unfinished_check(check, tmp_path):
-    seed = check("release", "a")[1]["a"]
+def test_a_change_outdates_the_passes_of_a_release_check(check, tmp_path):
+    assert check("release", "a") == (0, {"a": "1"})
     (tmp_path / "new.py").touch()
-    assert check("release", "--keep", "a", "b") == (0, {"b": seed})
-    assert check("release") == (0, {"a": seed, "c": seed})
+    assert check("release", "--keep", "a", "b") == (0, {"b": "1"})
+    assert check("release") == (0, {"a": "1", "c": "1"})
+    assert check("release") == (0, {})
+
+
+def test_a_search_resumes_with_its_seeds_after_a_change(check, tmp_path):
+    seed = check("nightly", "a")[1]["a"]
+    (tmp_path / "new.py").touch()
+    assert check("nightly") == (0, {"b": seed, "c": seed})
 
 
 def test_a_pass_does_not_count_if_the_source_was_edited_during_the_run(check, tmp_path, monkeypatch):
@@ -68,13 +79,63 @@ def test_a_pass_does_not_count_if_the_source_was_edited_during_the_run(check, tm
     assert "a" in check("release")[1]
 
 
-def test_each_release_gets_new_seeds(check, tmp_path, monkeypatch):
+def test_each_search_gets_new_seeds(check, monkeypatch):
     draws = iter(range(3))
     monkeypatch.setattr("secrets.randbelow", lambda _: next(draws))
-    first = check("release")[1]
-    assert check("release") == (0, {})
-    (tmp_path / "new.py").touch()
-    assert len({first["a"], check("release")[1]["a"], check("release", "--fresh")[1]["a"]}) == 3
+    runs = [check("nightly"), check("nightly", "a"), check("nightly", "--fresh")]
+    assert len({seeds["a"] for _, seeds in runs}) == 3
+
+
+@pytest.fixture
+def source(check, tmp_path, monkeypatch):
+    """The only input of the part `b`, which has passed with it."""
+    monkeypatch.setattr(ci, "PARTS", [replace(each, inputs="source" * (each.name == "b")) for each in ci.PARTS])
+    (tmp_path / "source").mkdir()
+    (tmp_path / "source/one.py").write_text("1")
+    assert set(check("ci")[1]) == set("abc")
+    return tmp_path / "source/one.py"
+
+
+def test_ci_leaves_out_a_part_with_unchanged_inputs_unless_it_is_named(check, source, tmp_path):
+    (tmp_path / "other.py").touch()
+    assert check("ci") == (0, {"a": "1", "c": "1"})
+    assert check("ci", "b") == (0, {"b": "1"})
+
+
+CHANGES = {
+    "edited": lambda source: source.write_text("2"),
+    "added": lambda source: source.with_name("two.py").touch(),
+    "renamed": lambda source: source.rename(source.with_name("two.py")),
+    "removed": lambda source: source.unlink(),
+    "command": lambda _: ci.PARTS.append(replace(part := ci.PARTS.pop(1), commands=(*part.commands, "true"))),
+}
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_ci_runs_a_part_once_after_a_change_of_its_inputs(check, source, change):
+    CHANGES[change](source)
+    assert ["b" in check("ci")[1] for _ in range(2)] == [True, False]
+
+
+def test_ci_never_leaves_out_a_part_that_has_failed(check, source, tmp_path):
+    (tmp_path / "build/break-b").touch()
+    assert [check("ci", "b")[0], check("ci")[0], check("ci")[0]] == [1, 1, 1]
+
+
+def test_every_input_exists():
+    assert [each for part in ci.PARTS for each in part.inputs.split() if not files_in(ROOT, "--", each)] == []
+
+
+def test_what_ci_may_leave_out_runs_every_night():
+    assert {part for part in ci.PARTS if part.inputs} <= set(nightly.PARTS)
+    assert len({part.name for part in nightly.PARTS}) == len(nightly.PARTS)
+
+
+def test_a_part_has_the_processor_time_of_its_children(tmp_path):
+    runner = Runner(logs=tmp_path, environment=os.environ, jobs=1, limit_s=600, root=tmp_path)
+    busy = f"{sys.executable} -c 'import time\nwhile time.process_time() < 0.1: pass' | cat"
+    [outcome] = runner.run([Part("busy", commands=(busy, busy))])
+    assert outcome.processor_s >= 0.2
 
 
 def test_an_unknown_part_is_refused(check, capsys):

@@ -1,0 +1,90 @@
+"""What `make nightly` runs: the searches with fresh seeds, and the parts that CI leaves out while their inputs stay.
+
+An interrupted run repeats its unfinished parts, so split a part that takes much more than 20 minutes.
+"""
+
+from tools.checks import ci
+from tools.checks.part import Part
+
+LIMIT_S = 8 * 3600
+"""A patient part may wait for most of the run."""
+ENVIRONMENT: dict[str, str] = {}
+
+SEEDS = {
+    "cluster": "--seeds 150",
+    "transactions": "--seeds 100 --seconds 5",
+    "pipelines": "--seeds 200",
+    "upkeep": "--seeds 100",
+    "containment": "--seeds 100",
+    "groups": "--seeds 100",
+    "shares": "--seeds 100 --seconds 5",
+    "jobs": "--seeds 300",
+    "links": "--seeds 50",
+    "standby": "--seeds 200",
+    "zookeeper": "--seeds 100",
+    "journal": "--seeds 2000",
+    "tiers": "--seeds 200",
+    "backup": "--seeds 200",
+    "careless": "--seeds 200",
+    "weeks": "--seeds 200",
+    "schedules": "--seeds 200",
+    "everything": "--seeds 50",
+}
+_FRESH = "--first $RAFTKAFKA_SEED"
+_HUNT = "python -m tests.simulation.mutation_table"
+_CHURN = "python -m benchmarks soak --only churn --seed $RAFTKAFKA_SEED"
+
+PARTS = [
+    *[part for part in ci.PARTS if part.inputs],
+    Part("rights-1", commands=(f"python -m tests.integration.rights {_FRESH} --count 20",)),
+    Part("rights-2", commands=("python -m tests.integration.rights --first $((RAFTKAFKA_SEED + 20)) --count 20",)),
+    Part(
+        "histories",
+        commands=(
+            f"python -m tests.conformance.histories {_FRESH} --count 1000",
+            f"python -m tests.conformance.histories.compaction {_FRESH} --count 200",
+        ),
+        needs="jars-kafka-4.4",
+    ),
+    Part(
+        "wrong-answers",
+        commands=(f"python -m tests.conformance.histories.falsifying {_FRESH}",),
+        needs="jars-kafka-4.4",
+    ),
+    Part(
+        "histories-with-rights",
+        commands=(
+            f"python -m tests.conformance.histories {_FRESH} --count 200 --rights",
+            f"python -m tests.conformance.histories {_FRESH} --count 50 --allow-everyone",
+        ),
+        needs="jars-kafka-4.4",
+    ),
+    Part("chaos", commands=(f"python -m tests.integration.chaos.run {_FRESH} --rounds 1",)),
+    Part("registrations", commands=("python -m tests.integration.chaos.registrations --seed $RAFTKAFKA_SEED",)),
+    Part("power-cuts", commands=("python -m tests.integration.chaos.power_cuts --seed $RAFTKAFKA_SEED",)),
+    Part("soak", commands=(_CHURN,)),
+    Part("soak-sanitized", commands=(f"python -m tests.fuzz.sanitized {_CHURN} --minutes 10 --no-memory",)),
+    Part("idle-connections", commands=("python -m benchmarks soak --only idle idle-tls",)),
+    Part("fuzz", commands=("make fuzz SEED=$RAFTKAFKA_SEED",)),
+    Part("fuzz-compiled", commands=("make fuzz-compiled SECONDS=120 SEED=$RAFTKAFKA_SEED",)),
+    Part("sim-raft", commands=("make sim-raft SEEDS=200 FIRST=$RAFTKAFKA_SEED",)),
+    Part(
+        "enumeration",
+        commands=("python -m tests.simulation.enumeration --jobs 2 --seed $RAFTKAFKA_SEED",),
+        is_patient=True,
+    ),
+    Part(
+        "both-appends",
+        commands=(f"python -m tests.simulation --scenario all {_FRESH} --seeds 5 --both-appends",),
+        is_patient=True,
+    ),
+    *[Part(f"bugs-{name}", commands=(f"{_HUNT} --scenario {name}",), is_patient=True) for name in SEEDS],
+    *[
+        Part(
+            f"seeds-{name}",
+            commands=(f"python -m tests.simulation --scenario {name} {_FRESH} {how}",),
+            is_patient=True,
+        )
+        for name, how in SEEDS.items()
+    ],
+]
