@@ -21,7 +21,6 @@ def tree(tmp_path):
     lists = tmp_path / "tests/compatibility/lists"
     lists.mkdir(parents=True)
     (lists / "imports.txt").write_text("from raftkafka.client import Admin = works\n")
-    (lists / "imports-of-modules.txt").write_text("import raftkafka.client.lanes = works\n")
     (tmp_path / "pyproject.toml").write_text('[project.scripts]\nrk = "raftkafka.cli.main:run"\n')
     (tmp_path / "tests/test_other.py").write_text(f"{IMPORTS}def inner(): Inner\ndef outer(): Admin\n")
     (tmp_path / "tests/shared.py").write_text(f"{IMPORTS}def inner(): Inner\n")
@@ -49,7 +48,7 @@ def selected(tree, text):
         ("@pytest.fixture(autouse=True)\ndef inner(): Inner", ""),
         ("pytestmark = pytest.mark.skipif(Inner)", ""),
         ("from tests.shared import inner\ndef test_a(): inner", "plain a"),
-        ("import raftkafka.client.lanes\ndef test_a(): raftkafka", "plain a"),
+        ("import raftkafka.client\ndef test_a(): raftkafka", "plain a"),
         ("from raftkafka.cli.main import main\ndef test_a(): main", "plain a"),
         ("from raftkafka.model.errors import ErrorCode\ndef test_a(): ErrorCode", "plain a"),
         ("from raftkafka.client.losses import LOSSES_MAX\ndef test_a(): LOSSES_MAX", "plain a"),

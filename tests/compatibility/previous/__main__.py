@@ -1,4 +1,4 @@
-"""Runs the previous release's examples and its tests of public interfaces on today's code."""
+"""Runs the previous release's pages, examples and runbooks on today's code."""
 
 from __future__ import annotations
 
@@ -36,7 +36,6 @@ def main(arguments: Sequence[str]) -> int:
         tree = Path(directory) / "tree"
         selected = make_tree(tree)
         files = [file for file in selected[given.area] if not given.files or any(map(Path(file).match, given.files))]
-        files = files[given.share - 1 :: given.of]
         if given.list:
             print(*files, sep="\n")
             return 0
@@ -70,14 +69,9 @@ def _run(tree: Path, files: Sequence[str], elsewhere: set[str]) -> list[str]:
 def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.compatibility.previous", description=__doc__)
     parser.add_argument("area", choices=CANDIDATES)
-    parser.add_argument("files", nargs="*", help="run only the files that match, such as 'test_cli*.py'")
-    parser.add_argument("--share", type=int, default=1, help="which share of the files to run, from 1")
-    parser.add_argument("--of", type=int, default=1, help="the number of shares")
+    parser.add_argument("files", nargs="*", help="run only the files that match, such as 'test_backup*.py'")
     parser.add_argument("--list", action="store_true", help="print the files and run nothing")
-    given = parser.parse_intermixed_args(arguments)
-    if not 1 <= given.share <= given.of:
-        parser.error("--share must be between 1 and --of")
-    return given
+    return parser.parse_intermixed_args(arguments)
 
 
 if __name__ == "__main__":

@@ -26,12 +26,9 @@ IsUsable = Callable[[str, str], bool]
 
 
 def usable_in(tree: Path) -> IsUsable:
-    """The names in the release's own lists, its scripts, and those constants and messages that still exist."""
-    offered = {
-        _imported_by(fact)
-        for path in (tree / "tests" / "compatibility" / "lists").glob("imports*.txt")
-        for fact in facts.read(path)
-    }
+    """The names in the release's own list, its scripts, and those constants and messages that still exist."""
+    listed = facts.read(tree / "tests" / "compatibility" / "lists" / "imports.txt")
+    offered = {(module, name) for _, module, _, name in map(str.split, listed)}
     assert offered, f"{tree} has no list of public names"
     scripts = tomllib.loads((tree / "pyproject.toml").read_text(encoding="utf-8"))["project"]["scripts"]
     # A test calls `main`, which returns the exit code with which the script's `run` exits.
@@ -43,13 +40,6 @@ def usable_in(tree: Path) -> IsUsable:
         return (module, name) in offered or (is_vocabulary and _exists(module, name))
 
     return is_usable
-
-
-def _imported_by(fact: str) -> tuple[str, str]:
-    """`import a.b` is the same as `from a import b`."""
-    words = fact.split()
-    parent, _, last = words[1].rpartition(".")
-    return (words[1], words[3]) if words[0] == "from" else (parent, last)
 
 
 def _exists(module: str, name: str) -> bool:

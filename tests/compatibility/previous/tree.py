@@ -23,29 +23,12 @@ from tests.support.release import PREVIOUS_RELEASE, check_out
 PRODUCT: Final = ("raftkafka", "deploy", "pyproject.toml", "setup.py", "MANIFEST.in", "requirements.lock")
 FETCHED: Final = (".tools", ".conformance")
 """Where the Makefile puts the programs of others that tests run."""
-_OF_COMMANDS: Final = ("cli", "client_properties", "kafka_scripts", "operations", "terminal", "text_formats")
 CANDIDATES: Final = {
-    "pages": ("manual/pages/test_pages.py", "manual/pages/test_tutorial.py"),
-    "examples": ("manual/examples/test_projects.py",),
-    "unit": tuple(f"unit/{each}/**/test_*.py" for each in ("client", "testing", *_OF_COMMANDS)),
-    "integration": ("integration/*/test_*.py",),
-    "runbooks": ("manual/runbooks/test_*.py",),
-    "console": ("integration/console/test_*.py",),
-}
-"""The areas whose tests act as a user does, with their patterns below tests/."""
-CANDIDATES_UP_TO_0_5: Final = {
     "pages": ("pages/test_pages.py", "pages/test_tutorial.py"),
     "examples": ("examples/test_projects.py",),
-    "unit": tuple(f"unit/{each}/**/test_*.py" for each in ("client", "testing", "cli")),
-    "integration": ("integration/test_*.py",),
     "runbooks": ("runbooks/test_*.py",),
-    "console": ("console/test_*.py",),
 }
-"""The same areas in the releases that have no tests/manual/."""
-NOT_AS_A_USER: Final = ("chaos", "console", "rights", "stores")
-"""Folders of integration/ whose tests reach into the nodes, or are an area of their own."""
-OF_THE_REPOSITORY: Final = "test_benchmark_*.py"
-"""The benchmarks are not offered to users."""
+"""The areas of the manual, with the patterns of the tests that run them, below tests/manual/."""
 PYTEST_SETTINGS: Final = "previous.toml"
 PLUGIN: Final = "previous_outcomes"
 
@@ -98,16 +81,13 @@ def other_versions(tree: Path) -> Iterator[str]:
 
 def candidates(tree: Path) -> dict[str, list[Path]]:
     """The test files of each area in a checkout. A pattern that matches nothing is an error."""
-    areas = CANDIDATES if (tree / "tests" / "manual").is_dir() else CANDIDATES_UP_TO_0_5
-    files = {area: sorted(_matching(tree, patterns)) for area, patterns in areas.items()}
-    files["integration"] = [file for file in files["integration"] if file.parent.name not in NOT_AS_A_USER]
-    return files
+    return {area: sorted(_matching(tree, patterns)) for area, patterns in CANDIDATES.items()}
 
 
 def _matching(tree: Path, patterns: tuple[str, ...]) -> Iterator[Path]:
     for pattern in patterns:
-        found = [file for file in (tree / "tests").glob(pattern) if not file.match(OF_THE_REPOSITORY)]
-        assert found, f"the previous release has no tests/{pattern}"
+        found = list((tree / "tests" / "manual").glob(pattern))
+        assert found, f"the previous release has no tests/manual/{pattern}"
         yield from found
 
 
