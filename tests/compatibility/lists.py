@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from tests.compatibility import facts
+from tests.compatibility import facts, shown
 from tests.compatibility.facts import Facts
 from tests.compatibility.readers import answers, commands, http, metrics, package, programs, settings
 from tests.support.paths import ROOT
@@ -21,8 +21,8 @@ _SHOWN_MAX: Final = 40
 class FrozenList:
     """`effect` says what users see when a line disappears or changes.
 
-    A `closed` list describes the first release and takes no additions. `still_holds` checks a frozen name that `read`
-    does not report: after a move, a name can be imported from its old module as well.
+    `promised` selects the facts that the docs of a checkout show, and only these are added. `still_holds` checks a frozen
+    name that `read` does not report.
     """
 
     name: str
@@ -30,7 +30,7 @@ class FrozenList:
     effect: str
     read: Callable[[], Iterator[tuple[str, str]]]
     still_holds: Callable[[str], bool] = lambda _: False
-    closed: bool = False
+    promised: Callable[[Facts, Path], Collection[str]] = lambda found, _: found
 
     @property
     def path(self) -> Path:
@@ -47,36 +47,34 @@ class FrozenList:
                 found[name] = value
         return found
 
+    def difference(self, present: Facts) -> facts.Difference:
+        """How the present code differs from the list. Additions that are not promised do not count."""
+        found = facts.difference(facts.read(self.path), present)
+        promised = self.promised(present, ROOT)
+        return replace(found, added={name: value for name, value in found.added.items() if name in promised})
+
     def accept(self, present: Facts) -> int:
         """Add new facts that break no user; returns their number."""
-        frozen = facts.read(self.path)
-        added = {} if self.closed and frozen else facts.difference(frozen, present).added
-        if added:
-            facts.write(self.path, self.head, {**frozen, **added})
+        if added := self.difference(present).added:
+            facts.write(self.path, self.head, {**facts.read(self.path), **added})
         return len(added)
 
 
 LISTS: Final = (
     FrozenList(
         name="programs",
-        head="raftkafka.client and raftkafka.testing: names, signatures, fields, members",
+        head="What the user docs show of the Python API: names, signatures, fields, members",
         effect="programs fail with AttributeError or TypeError, or behave differently",
         read=programs.signatures,
+        promised=shown.signatures,
     ),
     FrozenList(
         name="imports",
         head="Where programs import these names from",
-        effect="programs fail with ImportError; after a move, import the name in its old module",
+        effect="programs fail with ImportError",
         read=programs.imports,
         still_holds=programs.can_import,
-    ),
-    FrozenList(
-        name="imports-of-modules",
-        head="Everything that the modules below raftkafka.client and raftkafka.testing defined in the first release",
-        effect="programs that import it fail with ImportError; after a move, import the name in its old module",
-        read=lambda: iter(()),
-        still_holds=programs.can_import,
-        closed=True,
+        promised=shown.imports,
     ),
     FrozenList(
         name="rk",
@@ -131,7 +129,7 @@ LISTS: Final = (
 
 def complaint(frozen: FrozenList, present: Facts) -> str:
     """What is wrong with the present code, and how to fix it; empty if nothing is."""
-    found = facts.difference(facts.read(frozen.path), present)
+    found = frozen.difference(present)
     place = frozen.path.relative_to(ROOT)
     broken = [
         *(f"removed:  {name} ({value})" for name, value in sorted(found.removed.items())),
@@ -148,10 +146,10 @@ def complaint(frozen: FrozenList, present: Facts) -> str:
                 *_shown(broken),
                 f"Effect: {frozen.effect}.",
                 "Fix: keep the old form next to the new one. If no user can be affected (a wider type, a corrected wrong value, a name that",
-                f"no release has had), edit the line in {place} by hand and give the reason in the commit message.",
+                f"the latest release's docs do not show), edit the line in {place} by hand and give the reason in the commit message.",
             )
         )
-    if found.added and not frozen.closed:
+    if found.added:
         added = [f"{name} ({value})" for name, value in sorted(found.added.items())]
         return "\n".join(
             (

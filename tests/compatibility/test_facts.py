@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -60,6 +61,15 @@ def test_an_addition_is_reported_with_the_command_that_accepts_it(frozen: Frozen
     assert frozen.accept(present) == 3
     assert complaint(frozen, present) == ""
     assert "removed:  rk copy --fast" in complaint(frozen, FIRST)
+
+
+def test_only_promised_facts_are_added_and_every_frozen_one_is_checked(frozen: FrozenList) -> None:
+    frozen = replace(frozen, promised=lambda *_: {"rk move"})
+    present = {**FIRST, "rk move": "command", "rk inner": "command"}
+    assert frozen.accept(present) == 1
+    assert facts.read(frozen.path) == {**FIRST, "rk move": "command"}
+    assert complaint(frozen, present) == ""
+    assert "removed:  rk copy (command)" in complaint(frozen, {"rk move": "command"})
 
 
 def test_accept_adds_and_never_removes_or_changes(frozen: FrozenList) -> None:

@@ -2,6 +2,7 @@
 
 That is what these packages export, and every class in a signature: a program also reads the fields of what
 `describe_topics` returns. Facts name no modules, because code may move between them; import paths are separate facts.
+`shown.py` selects those that are frozen.
 """
 
 from __future__ import annotations
@@ -31,10 +32,8 @@ _DOCUMENTED: Final = {
     "TracedProducer": "raftkafka.client.tracing",
     "process": "raftkafka.client.tracing",
     "security_options": "raftkafka.client_properties",
-    "InvalidSchemaError": "raftkafka.testing.registry.errors",
-    "RegistryError": "raftkafka.testing.registry.errors",
 }
-"""Names that the documentation imports from a module, and exceptions that have moved out of the packages."""
+"""Names that the documentation imports from a module."""
 _ACCEPTED: Final = (
     (Producer, "acks", (0, 1, -1, "0", "1", "-1", "all")),
     (Producer, "compression_type", ("none", "gzip", "snappy", "lz4", "zstd")),
@@ -93,23 +92,22 @@ def values() -> Found:
 
 
 def imports() -> Found:
-    """Exported names can be imported from their package, all others from the module that defines them."""
+    """The names that the packages export, and those that the documentation takes from other modules."""
     for package in PACKAGES:
         for name in import_module(package).__all__:
             yield f"from {package} import {name}", "works"
-    yield "from raftkafka import __version__", "works"
-    for name, thing in reachable().items():
-        yield f"from {thing.__module__} import {name}", "works"
+    for name, home in _DOCUMENTED.items():
+        yield f"from {home} import {name}", "works"
 
 
 def can_import(statement: str) -> bool:
-    """Whether `import MODULE` or `from MODULE import NAME` works, wherever the name is defined now."""
-    _, module, *name = statement.replace(" import ", " ").split()
+    """Whether `from MODULE import NAME` works."""
+    _, module, _, name = statement.split()
     try:
         found = import_module(module)
     except ImportError:
         return False
-    return all(hasattr(found, each) for each in name)
+    return hasattr(found, name)
 
 
 @cache

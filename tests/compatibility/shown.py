@@ -1,0 +1,91 @@
+"""Which facts of the Python API the user docs show. Only these are promised, and so only these are frozen."""
+
+from __future__ import annotations
+
+import builtins
+import re
+from functools import cache
+from pathlib import Path
+from typing import Final
+
+from tests.compatibility import facts
+from tests.compatibility.facts import Facts
+
+_PAGES: Final = (
+    "README*.md",
+    "docs/guides/*.md",
+    "docs/operations/*.md",
+    "docs/reference/*.md",
+    "ops/**/*.md",
+    "deploy/**/*.md",
+)
+_OF_THE_WIRE: Final = "protocol*.md"
+"""These pages name the classes of requests and responses as messages, and not as Python."""
+_CODE: Final = re.compile(r"^ *```.*?^ *```|`[^`\n]+`", re.MULTILINE | re.DOTALL)
+_OF_PYTHON: Final = re.compile(r"```python|raftkafka\.(client|tasks|testing)")
+_ATTRIBUTE: Final = re.compile(r"(?:\.|`|`await )(\w+)(?=[^\w.=-]|\.\w+\()")
+_WORD: Final = re.compile(r"\w+")
+_FACT: Final = re.compile(
+    r"(?P<owner>\w+)(?:\.(?P<member>\w+))?(?:\(\**(?P<parameter>\w+).*| is a (?P<base>\w+)| compares)?"
+)
+
+
+@cache
+def code_in(checkout: Path, *, of_python: bool = False) -> str:
+    """The code blocks and code spans of the pages for users, or of those about the Python API."""
+    files = [file for pattern in _PAGES for file in checkout.glob(pattern) if not file.match(_OF_THE_WIRE)]
+    pages = [file.read_text(encoding="utf-8") for file in files]
+    return "\n".join(code for page in pages if not of_python or _OF_PYTHON.search(page) for code in _CODE.findall(page))
+
+
+def signatures(found: Facts, checkout: Path) -> set[str]:
+    """The facts of the list `programs` that the docs of a checkout show.
+
+    A class counts if the docs name it, or if a program must build it as an argument. The docs seldom name the class of a
+    result, so a member of any other class counts if a page about the Python API shows an attribute of that name.
+    Special methods count because syntax calls them, and so do all members of an enum or a protocol that counts.
+    """
+    code = code_in(checkout)
+    words = set(_WORD.findall(code))
+    attributes = set(_ATTRIBUTE.findall(code_in(checkout, of_python=True)))
+    with_all_members = set(re.findall(r"\bhelp\((\w+)\)", code))
+    parsed = [(_FACT.fullmatch(name), value) for name, value in found.items()]
+    built = set(words)
+
+    def is_shown(fact: re.Match[str], value: str) -> bool:
+        owner, member, parameter, base = fact.groups()
+        if owner in with_all_members:
+            return True
+        if base:
+            return owner in built and (base in words or hasattr(builtins, base))
+        if member is None:
+            has_member = owner in built
+        elif owner in built:
+            is_demanded = found[f"{owner}.{member}"].startswith(facts.REQUIRED)
+            has_member = member in words or member.startswith("__") or member.isupper() or is_demanded
+        else:
+            has_member = member in attributes or member.startswith("__")
+        # A call passes the other arguments without their names, or must pass them.
+        has_parameter = not parameter or parameter in words or not value.startswith("by name")
+        return has_member and has_parameter
+
+    shown: set[str] = set()
+    while new := [(fact, value) for fact, value in parsed if fact[0] not in shown and is_shown(fact, value)]:
+        for fact, value in new:
+            shown.add(fact[0])
+            built.update(_WORD.findall(value) if fact["parameter"] else ())
+    return shown
+
+
+def imports(found: Facts, checkout: Path) -> set[str]:
+    """The facts of the list `imports` whose module and name the docs of a checkout show."""
+    code = code_in(checkout)
+    paths = set(re.findall(r"\braftkafka(?:\.\w+)*", code))
+    programs = facts.read(checkout / "tests/compatibility/lists/programs.txt")
+    names = {*_WORD.findall(code), *signatures(programs, checkout)}
+
+    def is_shown(statement: str) -> bool:
+        _, module, _, name = statement.split()
+        return name in names and (module in paths or f"{module}.{name}" in paths)
+
+    return set(filter(is_shown, found))
