@@ -4,8 +4,4 @@ from raftkafka import _process_one
 
 _process_one.protect()
 
-from raftkafka import _old_names  # noqa: E402
-
 __version__ = "0.7.0"
-
-_old_names.install()

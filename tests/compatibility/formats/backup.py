@@ -6,8 +6,8 @@ from dataclasses import replace
 from typing import Any, Final
 
 from raftkafka.metadata.image import Image
-from raftkafka.model import cbor
 from raftkafka.model.api.backup import BackupSource, StoreAccess
+from raftkafka.model.encoding import cbor
 from raftkafka.model.encoding.shape import Shape
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.tiers import Head

@@ -10,7 +10,7 @@ import pytest
 
 PROGRAM = """
 import resource, sys
-from raftkafka.cli import ending
+from raftkafka.terminal import ending
 ending.open_standard_streams()
 resource.setrlimit(resource.RLIMIT_FSIZE, (10, 10))
 sys.exit(ending.guarded(lambda: {} and 0, ending.complain))

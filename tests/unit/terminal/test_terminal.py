@@ -15,7 +15,7 @@ TEXT = "\x1b]0;x\x07\r\x9b\u202e\t주문 👩\u200d💻\r\n"
 SHOWN = r"\x1b]0;x\x07\r\x9b\u202e" + "\t주문 👩\u200d💻\r\n"
 START = """
 import sys
-from raftkafka.cli import ending, live_line, output, terminal
+from raftkafka.terminal import ending, escaping, live_line, output
 ending.open_standard_streams()
 text = sys.argv[1]
 """
@@ -51,7 +51,7 @@ def test_a_pipe_gets_every_byte():
 @pytest.mark.parametrize(
     ("code", "shown"),
     [
-        (r"terminal.clear_screen(); output.line('a\nb')", "\x1b[H\x1b[2Ja\\nb\n"),
+        (r"escaping.clear_screen(); output.line('a\nb')", "\x1b[H\x1b[2Ja\\nb\n"),
         ("output.table(['H'], [[text[0]]]); output.line('end')", "\x1b[1mH\x1b[0m\n\\x1b\nend\n"),
         ("live_line.LiveLine().show(text[0])", "\r\x1b[K\\x1b"),
     ],
