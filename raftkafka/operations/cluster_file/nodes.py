@@ -25,6 +25,7 @@ MISTAKES_MAX: Final = 100
 
 _LOADER: Final = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
 _CONTROLS: Final = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ufffe\uffff]")
+_FALSE_SPACE: Final = re.compile("^(?:[ -]*|[^#\n]*:)\xa0", re.MULTILINE)
 _INT_MAX: Final = 2**31 - 1
 
 
@@ -35,7 +36,7 @@ def compose(content: bytes) -> Node:
         _check_events(text)
         root: Node | None = yaml.compose(text, _LOADER)
     except yaml.MarkedYAMLError as error:
-        raise MistakesError([_syntax_mistake(error)]) from error
+        raise MistakesError([*_no_break_space(text), _syntax_mistake(error)]) from error
     if root is None:
         raise MistakesError([Mistake(1, "the file is empty")])
     return root
@@ -70,6 +71,13 @@ def _check_events(text: str) -> None:
         else:
             continue
         raise MistakesError([Mistake(event.start_mark.line + 1 if event.start_mark else 0, wrong)])
+
+
+def _no_break_space(text: str) -> list[Mistake]:
+    """The first no-break space that stands where YAML needs a space. The parser stumbles only on a later line."""
+    if (found := _FALSE_SPACE.search(text)) is None:
+        return []
+    return [Mistake(text.count("\n", 0, found.start()) + 1, "this line has a no-break space: type a plain space")]
 
 
 def _syntax_mistake(error: yaml.MarkedYAMLError) -> Mistake:

@@ -198,6 +198,13 @@ def test_a_file_without_contents_is_refused(content, words):
     assert any(words in text for _, text in mistakes(content))
 
 
+@pytest.mark.parametrize(
+    ("text", "line"), [("version:\xa01\ntopics: {}\n", 1), ("version: 1\ntopics:\n\xa0 t:\n    a: 1\n  u: {}\n", 3)]
+)
+def test_a_no_break_space_that_breaks_the_syntax_is_named(text, line):
+    assert (line, "this line has a no-break space: type a plain space") in mistakes(text)
+
+
 def test_the_command_prints_all_mistakes_before_it_connects(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr("raftkafka.cli.current_admin.with_current_admin", pytest.fail)
     file = tmp_path / "c.yaml"
