@@ -44,8 +44,11 @@ class Peers(Protocol):
         """
         ...
 
-    async def probe(self, node_id: NodeId, *, timeout_s: float) -> bool:
-        """True when the node's inter-broker listener accepts a new connection in time."""
+    async def probe(self, node_id: NodeId, *, timeout_s: float, checks_identity: bool = False) -> bool:
+        """True when the node's inter-broker listener accepts a new connection in time.
+
+        Any broker at that address counts, unless `checks_identity` is set. The check costs a login.
+        """
         ...
 
     async def close(self) -> None: ...

@@ -39,7 +39,7 @@ def _marked(archive: Archive, *commits: str) -> pytest.ParameterSet:
 
 @pytest.fixture
 def opened(archive: Archive, new_cluster: ClusterFactory) -> Opened:
-    """A cluster with the present code on a copy of frozen data, not started yet. All its addresses are new."""
+    """A cluster with the present code on a copy of frozen data, not started yet. A node may get any old address."""
     cluster = new_cluster(3, PROPERTIES)
     archive.unpack(cluster.directory)
     port = free_port()

@@ -125,7 +125,7 @@ class NodePeers:
         if connection.last_received_at <= sent_at and self._loop.time() - sent_at >= timeout_s / 2:
             connection.abort()
 
-    async def probe(self, node_id: NodeId, *, timeout_s: float) -> bool:
+    async def probe(self, node_id: NodeId, *, timeout_s: float, checks_identity: bool = False) -> bool:
         """Return True if the node answers ApiVersions on a new connection in time.
 
         A successful connect is not enough: the kernel accepts connections for a suspended process.
@@ -141,6 +141,7 @@ class NodePeers:
                     *address,
                     client_id=self._client_id,
                     connect_timeout_s=longest_s,
+                    node_auth=self._credentials(node_id) if checks_identity else None,
                     tls=self._client_tls(),
                     in_a_hurry=True,
                 )
@@ -153,11 +154,16 @@ class NodePeers:
             if connection is not None:
                 connection.abort()
 
+    def _credentials(self, expected: NodeId) -> NodeCredentials:
+        return NodeCredentials(
+            node_id=self._node_id, secret=self._secret, expected=expected, cluster_id=self._cluster_id()
+        )
+
     def _client_tls(self) -> SSLContext | None:
         if self._tls is None:
             return None
         context: SSLContext = self._tls.client_context()
-        context.set_alpn_protocols([tls_mark(self._secret)])  # a probe does not log in
+        context.set_alpn_protocols([tls_mark(self._secret)])  # a probe need not log in
         return context
 
     async def close(self) -> None:
@@ -252,9 +258,7 @@ class NodePeers:
                     port,
                     client_id=self._client_id,
                     connect_timeout_s=self._connect_timeout_s + EXTENSION_MAX_S,
-                    node_auth=NodeCredentials(
-                        node_id=self._node_id, secret=self._secret, expected=node_id, cluster_id=self._cluster_id()
-                    ),
+                    node_auth=self._credentials(node_id),
                     busy_poll=self._busy_poll,
                     tls=self._client_tls(),
                     in_a_hurry=True,

@@ -13,6 +13,7 @@ from contextlib import suppress
 from raftkafka.broker.controller.fencing import Fencing
 from raftkafka.broker.controller.leadership import Leadership
 from raftkafka.broker.controller.service import ForNodes, Routes, Service, Submit
+from raftkafka.broker.jobs.problems import loop_time
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
@@ -27,6 +28,7 @@ from raftkafka.model.api.broker_lifecycle import (
     BrokerHeartbeat,
     BrokerHeartbeatResponse,
     BrokerRegistration,
+    BrokerRegistrationResponse,
 )
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId, TopicIdPartition
@@ -65,15 +67,40 @@ class Heartbeats(Service):
         self._losing: set[NodeId] = set()
         """The brokers whose report of offline replicas is being committed."""
         self._reported: dict[NodeId, set[TopicIdPartition]] = {}
+        self._heartbeat_at: dict[NodeId, float] = {}
+        """The loop time of each broker's last valid heartbeat."""
+        self._claims: dict[NodeId, tuple[bytes, float]] = {}
+        """For each broker that asks for another's address: its incarnation, and the loop time of its first request."""
 
     def routes(self) -> Routes:
         return {BrokerRegistration: ForNodes(serve=self._register), BrokerHeartbeat: ForNodes(serve=self._heartbeat)}
 
     async def _register(self, request: BrokerRegistration) -> Response:
+        if (reason := self._why_address_is_in_doubt(request)) is not None:
+            # The session of the broker's earlier incarnation is not renewed, because a third broker may wait for its address.
+            return BrokerRegistrationResponse(error_code=ErrorCode.INVALID_UPDATE_VERSION, error_message=reason)
         alive = await self._earlier_incarnation_lives(request)
         answer = await self._submit(lambda image: brokers.decide_register(image, request, alive=alive))
         self._fencing.heard(request.broker_id)
         return answer
+
+    def _why_address_is_in_doubt(self, request: BrokerRegistration) -> str | None:
+        """Why the broker must ask again, or None if its registration can be decided.
+
+        A registration outlives its process, and brokers that restart may get each other's addresses. A broker that
+        asks for another's address therefore waits until the holder is fenced, moves, or sends a heartbeat.
+        """
+        taken = brokers.taken_address(self._store.image, request)
+        if taken is None:
+            self._claims.pop(request.broker_id, None)
+            return None
+        address, holder = taken
+        claim = self._claims.get(request.broker_id)
+        if claim is None or claim[0] != request.incarnation_id:
+            claim = self._claims[request.broker_id] = request.incarnation_id, loop_time()
+        if holder in self._heartbeat_at and self._heartbeat_at[holder] > claim[1]:
+            return None
+        return f"{address} is registered for broker {holder}, whose session has not expired yet"
 
     async def _earlier_incarnation_lives(self, request: BrokerRegistration) -> bool:
         """True when another process holds this broker id: unfenced, at another address, and answering there."""
@@ -83,7 +110,8 @@ class Heartbeats(Service):
         if known.listeners == request.listeners or request.broker_id == self._consensus.node_id:
             # The registering process listens there: two processes cannot share an address, or the Raft files of this node.
             return False
-        return await self._peers.probe(request.broker_id, timeout_s=self._probe_timeout_s)
+        # Another node may listen at that address by now.
+        return await self._peers.probe(request.broker_id, timeout_s=self._probe_timeout_s, checks_identity=True)
 
     async def _heartbeat(self, request: BrokerHeartbeat) -> BrokerHeartbeatResponse:
         await self._confirm_leadership(request.broker_id)
@@ -93,6 +121,7 @@ class Heartbeats(Service):
         if broker.epoch != request.broker_epoch:
             return BrokerHeartbeatResponse(error_code=ErrorCode.STALE_BROKER_EPOCH)
         self._fencing.heard(request.broker_id)
+        self._heartbeat_at[request.broker_id] = loop_time()
         self._on_heartbeat(request)
         if await self._reports_losses(request):
             await self._take_losses(request)

@@ -231,17 +231,25 @@ def _why_not_register(
             f"broker id {known.node_id} is in use by the broker at {_addresses(known.listeners)}",
             image,
         )
+    if (taken := taken_address(image, request)) is not None:
+        address, holder = taken
+        return _refused(
+            ErrorCode.INVALID_REQUEST,
+            f"broker {request.broker_id} advertises {address}, which broker {holder} advertises already",
+            image,
+        )
+    return None
+
+
+def taken_address(image: Image, request: BrokerRegistration) -> tuple[str, NodeId] | None:
+    """An address of the request that another unfenced broker has registered, and that broker's id."""
+    wanted = {(each.host, each.port) for each in request.listeners}
     for other in image.brokers.values():
         if other.node_id == request.broker_id or other.fenced:
             continue
-        for endpoint in request.listeners:
-            if any((each.host, each.port) == (endpoint.host, endpoint.port) for each in other.listeners):
-                return _refused(
-                    ErrorCode.INVALID_REQUEST,
-                    f"broker {request.broker_id} advertises {endpoint.host}:{endpoint.port}, "
-                    f"which broker {other.node_id} advertises already",
-                    image,
-                )
+        for each in other.listeners:
+            if (each.host, each.port) in wanted:
+                return f"{each.host}:{each.port}", other.node_id
     return None
 
 

@@ -209,6 +209,12 @@ async def test_probe_tells_the_living_from_the_stopped_and_the_dead(node, frozen
     assert not await connect(node.port).probe(OTHER, timeout_s=PATIENCE_S)
 
 
+async def test_a_probe_that_checks_the_identity_takes_no_other_node_for_the_wanted_one(node, connect):
+    assert await connect(node.port).probe(OTHER, timeout_s=PATIENCE_S, checks_identity=True)
+    assert not await connect(node.port).probe(NodeId(3), timeout_s=PATIENCE_S, checks_identity=True)
+    assert not await connect(node.port, b"of another cluster").probe(OTHER, timeout_s=PATIENCE_S, checks_identity=True)
+
+
 async def test_a_stopped_node_costs_a_bounded_wait_and_all_callers_hear_of_it(frozen_port, connect):
     peers = connect(frozen_port, connect_timeout_s=0.2)
     results = await asyncio.gather(

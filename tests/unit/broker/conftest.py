@@ -208,6 +208,8 @@ class FakePeers:
         self.asked: list[tuple[int, object, str]] = []
         self.probed: list[int] = []
         self.alive: Callable[[int], bool] = lambda node: False
+        self.displaced: set[int] = set()
+        """The nodes at whose address another node answers."""
         self.answer: Callable[[int, object], object] | None = None
 
     async def request(self, node_id: int, request: object, *, timeout_s: float, purpose: str = "control") -> object:
@@ -217,10 +219,10 @@ class FakePeers:
         answer = self.answer(node_id, request)
         return await answer if asyncio.isfuture(answer) or asyncio.iscoroutine(answer) else answer
 
-    async def probe(self, node_id: int, *, timeout_s: float) -> bool:
+    async def probe(self, node_id: int, *, timeout_s: float, checks_identity: bool = False) -> bool:
         self.probed.append(node_id)
         await asyncio.sleep(timeout_s / 10)
-        return self.alive(node_id)
+        return self.alive(node_id) or (node_id in self.displaced and not checks_identity)
 
     async def close(self) -> None: ...
 

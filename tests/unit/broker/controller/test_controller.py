@@ -351,6 +351,39 @@ async def test_a_restart_at_the_same_address_needs_no_probe(office):
     assert office.peers.probed == []
 
 
+async def test_another_node_at_the_old_address_is_no_duplicate(office):
+    office.peers.displaced = {2}
+    assert (await register(office, 2, incarnation=5, port=9_555)).error_code is ErrorCode.NONE
+
+
+async def test_the_address_of_another_broker_is_refused_once_that_broker_proves_to_be_alive(office):
+    async def claim(incarnation):
+        await asyncio.sleep(0.1)
+        return (await register(office, 4, incarnation=incarnation, port=9_002)).error_code
+
+    await heartbeat(office, 2)
+    assert [await claim(1), await claim(1)] == [ErrorCode.INVALID_UPDATE_VERSION] * 2
+    await heartbeat(office, 3)
+    await heartbeat(office, 2, epoch=1)
+    assert await claim(1) is ErrorCode.INVALID_UPDATE_VERSION
+    await heartbeat(office, 2)
+    assert await claim(1) is ErrorCode.INVALID_REQUEST
+    assert await claim(2) is ErrorCode.INVALID_UPDATE_VERSION, "broker 2 may have stopped since"
+    assert 4 not in office.store.image.brokers
+
+
+async def test_brokers_that_restart_at_each_others_addresses_register_when_their_sessions_end(office):
+    async def restart(node, port):
+        async with asyncio.timeout(60):
+            while (code := (await register(office, node, incarnation=5, port=port)).error_code) is not ErrorCode.NONE:
+                assert code is ErrorCode.INVALID_UPDATE_VERSION
+                await asyncio.sleep(0.5)
+
+    office.peers.displaced = {2, 3}
+    await asyncio.gather(restart(2, 9_003), restart(3, 9_002))
+    assert [office.store.image.brokers[each].listeners[0].port for each in (2, 3)] == [9_003, 9_002]
+
+
 async def test_the_controllers_own_node_may_come_back_under_another_address(office):
     # This same process answers at the old address: only its advertised address has changed.
     office.peers.alive = lambda node: True
