@@ -216,7 +216,7 @@ class RaftConsensus:
             return
         self._halt(parts)
         await self._network.stop()
-        self._proposer.give_up("this node is stopping")
+        self._proposer.give_up(f"node {self.node_id} is stopping")
         await parts.serializer.stop()
         await parts.journal.close()
         self._lock.release()
@@ -267,7 +267,7 @@ class RaftConsensus:
         if self._parts is not None:
             self._halt(self._parts)
         self._network.halt()
-        self._proposer.give_up(f"Raft has stopped on this node: {error}")
+        self._proposer.give_up(f"Raft has stopped on node {self.node_id}: {error}")
         if self._on_fatal is not None:
             self._on_fatal(error)
         else:

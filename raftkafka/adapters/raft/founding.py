@@ -31,9 +31,10 @@ class FoundingGuard:
         self.objection = objection
         """While this is not empty, the node founds no cluster, and tells the operator this reason."""
         self._quorum = quorum
-        self._reported: set[NodeId] = set()
         self._members: set[NodeId] = set()
         """The voters that belong to a cluster. One that stops is kept, because an operator may restore from it."""
+        self._log_ends: dict[NodeId, int] = {}
+        """The last index that each voter has reported. An empty node may know of a cluster without having its log."""
         self._listens_since: float | None = None
 
     @property
@@ -48,7 +49,7 @@ class FoundingGuard:
         """
         if node_id not in self._quorum.others:
             return
-        self._reported.add(node_id)
+        self._log_ends[node_id] = report.log.last_index
         if report.committed.last_index > FIRST_INDEX and node_id not in self._members:
             self._members.add(node_id)
             if is_empty:
@@ -63,13 +64,15 @@ class FoundingGuard:
             self._listens_since = now
         if self._founding is Founding.NEVER or self.objection or self._members:
             return False
-        return self._reported.issuperset(self._quorum.others) or now - self._listens_since >= LISTEN_S
+        has_heard_all = all(each in self._log_ends for each in self._quorum.others)
+        return has_heard_all or now - self._listens_since >= LISTEN_S
 
     def obstacle(self) -> str | None:
         """Tell the operator why this node, whose log is empty, founds no cluster. None if it may."""
         if self._members:
+            survivor = max(sorted(self._members), key=self._log_ends.__getitem__)
             return (
-                f"this node has no data, and waits for the controller of node {min(self._members)}'s cluster; if that "
+                f"this node has no data, and waits for the controller of node {survivor}'s cluster; if that "
                 f"cluster has lost most of its voters, see {RUNBOOK}"
             )
         if self._founding is Founding.WITH_ALL:
@@ -77,6 +80,6 @@ class FoundingGuard:
         if self._founding is not Founding.NEVER and not self.objection:
             return None
         # A node that joins is empty too. Only a majority without data points to the disks.
-        if self._quorum.is_majority({*self._reported, *self._quorum.own}):
+        if self._quorum.is_majority({*self._log_ends, *self._quorum.own}):
             return self.objection or "this node has no data, and founds no second cluster: is its disk mounted?"
         return "this node has no data, and looks for its cluster"

@@ -134,7 +134,7 @@ class Proposer:
             await self.barrier(timeout_s=left_s)
         parts = self._parts()
         if parts is None:
-            raise NotLeaderError("this node is stopping")
+            raise NotLeaderError(f"node {self._node_id} is stopping")
         wanted = voters()
         future = self._proposals.begin(lambda outcome: self._changes.append(wanted, outcome))
         parts.kick()

@@ -16,6 +16,7 @@ from raftkafka.adapters.raft.network import Network
 from raftkafka.adapters.raft.own_vote import OwnVote
 from raftkafka.adapters.raft.parts import Parts
 from raftkafka.adapters.raft.voters import Quorum
+from raftkafka.broker.membership.own_history import RUNBOOK
 from raftkafka.model.ids import NodeId, RaftIndex
 from raftkafka.ports.consensus import VoterState
 
@@ -97,10 +98,18 @@ class Roster:
             reasons.append(f"without a vote, since their Raft files are new: {', '.join(replaced)}")
         if unfounded is not None:
             reasons.append(unfounded)
+        elif replaced and not self._may_regain_majority():
+            # A leader that outlasts the restart of emptied voters sends them its log, so they do not stay empty.
+            reasons.append(f"too few voters have kept their Raft files, see {RUNBOOK}")
         return (
             f"waiting for a majority: connected to {len(others) - len(missing)} of {len(others)} other voters "
             f"({'; '.join(reasons)})"
         )
+
+    def _may_regain_majority(self) -> bool:
+        """Whether there would be a majority if all missing voters returned with their disks."""
+        intact = [each.node_id for each in self._book.current if not self._is_replaced(each.node_id)]
+        return self._quorum.is_majority(intact)
 
     def _own_state(self) -> VoterState:
         parts = self._parts()

@@ -84,7 +84,7 @@ class VoterChanges:
     def _missing(self, voter: RaftVoter) -> str | None:
         core = self._core()
         if core is None or not core.is_leader:
-            raise NotLeaderError("this node is no longer the leader")
+            raise NotLeaderError(f"node {self._quorum.node_id} no longer leads Raft")
         found = self._network.directory_of(voter.node_id)
         if not found:
             return f"node {voter.node_id} is not connected as an observer"
@@ -128,7 +128,7 @@ class VoterChanges:
         core = self._core()
         refusal = self._why_not(core)
         if core is None or refusal is not None:
-            raise NotLeaderError(refusal or "this node does not lead Raft")
+            raise NotLeaderError(refusal or "the controller no longer leads Raft")
         if self._book.index > core.commit_index:
             raise ApiError(ErrorCode.REQUEST_TIMED_OUT, "another change of the voters is under way")
         _check_one_differs(self._book.current, voters)
@@ -140,7 +140,7 @@ class VoterChanges:
     @staticmethod
     def _why_not(core: RaftCore | None) -> str | None:
         if core is None or not core.is_leader:
-            return "this node does not lead Raft"
+            return "the controller no longer leads Raft"
         no_op = core.no_op_index()
         if no_op is None or core.applied_index < no_op:
             return "this leader has not committed anything in its own term yet"

@@ -121,7 +121,7 @@ class BackupService:
     def _saving_rounds(self) -> Rounds:
         """Raises ApiError unless this node's rounds write restore points."""
         if not self._is_controller:
-            raise ApiError(ErrorCode.NOT_CONTROLLER, "this node does not run the backup")
+            raise ApiError(ErrorCode.NOT_CONTROLLER, "only the controller runs the backup")
         if self._rounds is None or not self._context.live.file.object_store.backup_enable:
             raise ApiError(ErrorCode.INVALID_CONFIG, "the backup is off: the controller has backup.enable=false")
         return self._rounds
@@ -173,7 +173,7 @@ class BackupService:
             return await self._serve(replace(self._context, submit=submit), request)
         except (ApiError, StoreError) as error:
             if not self._is_controller:
-                raise ApiError(ErrorCode.NOT_CONTROLLER, "this node is no longer the controller") from error
+                raise ApiError(ErrorCode.NOT_CONTROLLER, "the controller has stepped down") from error
             return _refusal(request, error)
 
     async def _serve(self, context: ControllerContext, request: api.BackupRequest) -> Response:

@@ -101,7 +101,7 @@ class Controller:
             ApiError: NOT_CONTROLLER if this node is not the controller, or the caller lacks a right to the cluster.
         """
         if not self.active:
-            raise ApiError(ErrorCode.NOT_CONTROLLER, "this node is not the controller")
+            raise ApiError(ErrorCode.NOT_CONTROLLER, f"node {self.leadership.node_id} is not the controller")
         response: Response
         match self._routes.get(type(request)):
             case ForNodes(serve=serve) if caller is None:

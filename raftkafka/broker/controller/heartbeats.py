@@ -181,4 +181,5 @@ class Heartbeats(Service):
                 if self._fencing.attempts.get(broker_id) == attempts:
                     del self._fencing.attempts[broker_id]
         except (NotLeaderError, OutcomeUnknownError) as error:
-            raise ApiError(ErrorCode.NOT_CONTROLLER, f"this node may no longer be the leader: {error}") from error
+            reason = f"node {self._consensus.node_id} may no longer be the leader: {error}"
+            raise ApiError(ErrorCode.NOT_CONTROLLER, reason) from error

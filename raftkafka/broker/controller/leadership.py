@@ -34,6 +34,8 @@ class Leadership:
 
     def __init__(self, *, settings: ControllerSettings, consensus: Consensus, queue: ControllerQueue) -> None:
         self._timeout_s = max(settings.request_timeout_ms / 1000, BARRIER_MIN_S)
+        self.node_id = consensus.node_id
+        """Errors name the node, because other nodes and clients show them."""
         self._consensus = consensus
         self._queue = queue
         self.services: list[Service] = []
@@ -93,4 +95,4 @@ class Leadership:
         self.term = None
         for service in self.services:
             service.end()
-        self._queue.fail_all(ApiError(ErrorCode.NOT_CONTROLLER, "this node is no longer the controller"))
+        self._queue.fail_all(ApiError(ErrorCode.NOT_CONTROLLER, f"node {self.node_id} is no longer the controller"))

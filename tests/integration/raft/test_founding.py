@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import shutil
+from functools import partial
 
 import pytest
 
@@ -68,7 +69,13 @@ async def test_an_emptied_majority_waits_beside_a_running_voter(new_cluster):
     cluster.start(1, 2)
     for node_id in (1, 2):
         await cluster.logged(node_id, "node 3 belongs to a cluster")
-    assert "another-history.md" in await asyncio.to_thread(cluster.readiness, 1)
+    # If node 3 still leads when they return, they follow it until it steps down.
+    for node_id in (3, 1, 2):
+
+        def names_runbook(node_id=node_id):
+            return "another-history.md" in cluster.readiness(node_id)
+
+        await eventually(partial(asyncio.to_thread, names_runbook), f"node {node_id} names the runbook")
 
     cluster.kill(1, 2)
     for node_id in (1, 2):

@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.adapters.raft.directory import WITHOUT_VOTE_FILE
+from raftkafka.broker.membership.own_history import RUNBOOK
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId
 from raftkafka.ports.consensus import NotLeaderError, OutcomeUnknownError, RaftVoter
@@ -149,6 +150,27 @@ def test_an_address_at_which_another_node_answers_stays_out_of_the_log():
         await world.boot(3)
         await asyncio.sleep(8)
         await follows(world)
+
+    world.run(scenario())
+
+
+def test_emptied_voters_that_got_the_log_from_the_last_leader_name_the_runbook():
+    world = World(seed=8)
+
+    async def scenario():
+        leader = await formed(world)
+        await follows(world)
+        emptied = others(world, leader)
+        for node in emptied:
+            world.kill(node.node_id)
+            world.replace_disk(node.node_id)
+        for node in emptied:
+            await world.boot(node.node_id)
+        await world.until(lambda: any(node.consensus.has_lost_vote for node in emptied), what="the copy of the log")
+        await asyncio.sleep(3)
+        assert world.leader() is None
+        for node in world.up():
+            assert RUNBOOK in node.consensus.waiting_for
 
     world.run(scenario())
 

@@ -295,7 +295,7 @@ def test_a_failed_sync_stops_the_node_and_nobody_else():
     async def scenario():
         leader = await formed(world)
         leader.disk.on_step = fail
-        with pytest.raises(OutcomeUnknownError, match="Raft has stopped on this node"):
+        with pytest.raises(OutcomeUnknownError, match="Raft has stopped on node"):
             await propose(world, leader, b"unknown")
         assert [str(error) for error in leader.fatal] == ["input/output error"]
         with pytest.raises(NotLeaderError):

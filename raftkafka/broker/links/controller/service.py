@@ -105,7 +105,7 @@ class Links(Service):
             return await self._serve(context, request)
         except ApiError as error:
             if not self._is_active:
-                raise ApiError(ErrorCode.NOT_CONTROLLER, "this node is no longer the controller") from error
+                raise ApiError(ErrorCode.NOT_CONTROLLER, "the controller has stepped down") from error
             response_type: Any = response_of(type(request))
             refusal: Response = response_type(error_code=error.code, error_message=error.message[:MESSAGE_CHARS_MAX])
             return refusal

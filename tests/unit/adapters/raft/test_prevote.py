@@ -121,6 +121,13 @@ async def test_only_a_majority_without_data_asks_about_the_disk(lone_voter):
     assert "waits for the controller of node 3's cluster" in voter.founding.obstacle()
 
 
+async def test_an_empty_node_names_the_voter_that_has_the_log(lone_voter):
+    voter = await lone_voter().open(silent=(2, 3))
+    voter.founding.on_report(2, HistoryReport(committed=ONE_ENTRY, log=Lineage()), is_empty=True)
+    voter.founding.on_report(3, OF_A_CLUSTER, is_empty=True)
+    assert "waits for the controller of node 3's cluster" in voter.founding.obstacle()
+
+
 async def test_a_node_founds_no_cluster_while_it_has_an_objection(lone_voter):
     voter = await lone_voter().open()
     voter.founding.objection = "it has had a cluster"

@@ -90,6 +90,16 @@ async def test_a_leader_deposed_during_its_barrier_does_not_enter_office(world):
     assert not world.controller.active
 
 
+async def test_a_deposed_controller_names_itself_because_other_nodes_show_its_errors(office):
+    waiting = asyncio.create_task(register(office, 4))
+    await asyncio.sleep(0)
+    office.consensus.elect(None)
+    with pytest.raises(ApiError, match="node 1 is no longer the controller"):
+        await waiting
+    with pytest.raises(ApiError, match="node 1 is not the controller"):
+        await register(office, 4)
+
+
 async def test_who_is_deposed_refuses_and_comes_back_in_a_later_term(office):
     office.consensus.elect(None)
     with pytest.raises(ApiError) as refused:
