@@ -34,7 +34,7 @@ help:
 	@$(call list,$(filter-out $(CHECKS),$(MAKEFILE_LIST)),22)
 	@echo; echo "CONTRIBUTING.md explains these targets and their variables."
 
-help-checks: ## list the larger checks, which CI, the nightly searches and the release check run
+help-checks: ## list the larger checks, one at a time
 	@$(call list,$(CHECKS),26)
 	@echo "tests/features.md and docs/internals/verification.md explain them."
 

@@ -103,7 +103,7 @@ class MovingPipelines(Reassignments):
         return Moves(self.world, self.new_random(), topic=REPLICATED, partitions=PARTITIONS[REPLICATED], growing=[])
 
 
-SCENARIO: Final = Scenario(
+SCENARIO = Scenario(
     shape=ordinary.make_world,
     features=(Pipelines, partial(Storm, without=LASTING), MovingPipelines),
     faults_s=8.0,
