@@ -35,7 +35,7 @@ def in_python() -> Iterator[None]:
         COMPILED.reset(token)
 
 
-def both_ways(simulate: Callable[[], _Outcome]) -> _Outcome:
+def both_ways(simulate: Callable[[], _Outcome], *, has_bursts: bool = False) -> _Outcome:
     """Call `simulate` twice. Return the outcome of the compiled run, with a violation for each difference.
 
     Four things would interleave differently, and happen in neither run. Work does not pause, because the Python code has
@@ -44,6 +44,9 @@ def both_ways(simulate: Callable[[], _Outcome]) -> _Outcome:
     leave before that write's response, so each connection has its own delays. Timeouts are not gathered into steps, because
     the writes that compiled code takes have a timer of their own. No read misses the page cache, because the dispatch
     repeats a plain fetch that has missed it, and the simulated disk would draw its luck twice.
+
+    With `has_bursts`, only the violations are compared. If compiled code declines a frame in the middle of a burst, as at
+    the end of a segment, the sync of the earlier frames begins before the dispatch appends the others.
     """
     with (
         patch.multiple(loop, LOOK_S=0.0, RESUMES_AT_ONCE=False),
@@ -60,7 +63,7 @@ def both_ways(simulate: Callable[[], _Outcome]) -> _Outcome:
         found.append("compiled code has written nothing; are the C modules built?")
     if python.writes:
         found.append(f"the run in Python has {dict(python.writes)}")
-    if outcome.hash != twin.hash:
+    if outcome.hash != twin.hash and not has_bursts:
         pairs = zip_longest(compiled.events, python.events)
         one, other = next((pair for pair in pairs if pair[0] != pair[1]), (outcome.hash, twin.hash))
         found.append(f"the hashes differ, first with {one} in C and {other} in Python")

@@ -129,7 +129,7 @@ def simulate(plan: Plan, seed: int, *, readable: bool = False) -> Outcome:
     once = partial(
         scenario.simulate, seed, readable=readable, faults_s=plan.faults_s, faults=plan.faults, without=plan.without
     )
-    return both_ways(once) if plan.both_appends else once()
+    return both_ways(once, has_bursts=scenario.has_bursts) if plan.both_appends else once()
 
 
 def _outcomes(plan: Plan) -> Iterator[Outcome]:
