@@ -147,8 +147,9 @@ async def test_a_consumer_that_slows_down_does_not_cause_read_after_read(node, c
         await asyncio.sleep(TRUSTED_S)
         consumer.read_to(position)
     assert consumer.finish() == rows
-    # At most: to verify the regions, to send a part of them, and to copy them when they have expired.
-    assert size < read_bytes() - before < 3 * size
+    # At most: to try the page cache, which may have lost a page, to verify the regions, to send a part of them, and to
+    # copy them when they have expired.
+    assert size < read_bytes() - before < 4 * size
 
 
 @pytest.mark.parametrize("case", CASES)
