@@ -32,7 +32,7 @@ class Source(Protocol):
     _outputs: Outputs
     _slices: Slices
     _record_mark: ContextVar[int]
-    """It tells the tasks that a loop has started lately from older ones. Setting it for each record would cost a tenth."""
+    """It tells the tasks that a loop has started for its current record from those of earlier ones."""
 
     def _watch_caller(self) -> None: ...
 
@@ -42,7 +42,7 @@ class Source(Protocol):
 class Iteration(Current):
     """`group` is None for a consumer without one. `time` is the clock of the event loop."""
 
-    __slots__ = ("_group", "_mark", "_rest", "_slices", "_source", "_state", "_time", "has_begun", "is_replaced")
+    __slots__ = ("_group", "_rest", "_slices", "_source", "_state", "_time", "has_begun", "is_replaced")
 
     def __init__(self, source: Source, group: Attended | None, time: Callable[[], float]) -> None:
         super().__init__(CallSite.here(), source._outputs, commits=group is not None)
@@ -53,7 +53,6 @@ class Iteration(Current):
         self._group = group
         self._time = time
         self._slices = source._slices
-        self._mark = -1
         self._rest = _NO_RECORDS
         """The records that follow in the same batch of `_state`."""
         self._state: PartitionFetch
@@ -72,7 +71,9 @@ class Iteration(Current):
         if self._time() < self._slices.ends_at and outputs.failed_at is None and (group is None or not group.attention):
             for record in self._rest:
                 self._state.current_from = record[2]
-                outputs.now += 1
+                if group is not None:
+                    outputs.now = now = outputs.now + 1
+                    self._source._record_mark.set(now)
                 return record
         return await self._source._read_on(self)
 
@@ -88,8 +89,7 @@ class Iteration(Current):
         self._state, self._rest = state, state.buffered.run()
         self.hand_out()
         if self._commits:
-            self._mark = self._outputs.now
-            self._source._record_mark.set(self._mark)
+            self._source._record_mark.set(self._outputs.now)
 
     def reopen(self, state: PartitionFetch) -> None:
         self._rest = _NO_RECORDS
@@ -113,5 +113,5 @@ class Iteration(Current):
         """A receiver that has returned has passed its record on, as the task of a `wait_for` around a generator does."""
         task = self.receiver.runner
         has_returned = isinstance(task, Task) and task.done() and not self._has_receiver_failed()
-        is_own = self._source._record_mark.get(None) == self._mark or self.is_receiver(CallSite.here())
+        is_own = self._source._record_mark.get(-1) == self._outputs.now or self.is_receiver(CallSite.here())
         return set(self._states) if is_own or has_returned else ()
