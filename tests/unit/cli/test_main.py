@@ -252,6 +252,7 @@ def test_client_commands_never_load_what_only_a_broker_needs() -> None:
         "pydantic",
         "starlette",
         "uvicorn",
+        "httpx2",
         "raftkafka.node",
         "raftkafka.broker",
         "raftkafka.client.admin.configs",
