@@ -187,14 +187,29 @@ class CertificateRefusedError(AuthenticationFailedError):
         self.args = (message,)
 
 
-class OtherBrokerError(ApiError):
-    """The server speaks Kafka's protocol, but not the native one that these clients use. Retrying does not help."""
+class UnusableBrokerError(ApiError):
+    """These clients cannot work with the server. Retrying does not help."""
+
+
+class OtherBrokerError(UnusableBrokerError):
+    """The server speaks Kafka's protocol, but not the native one that these clients use."""
 
     def __init__(self, address: str) -> None:
         super().__init__(
             ErrorCode.UNSUPPORTED_VERSION,
             f"{address} is Apache Kafka or another Kafka broker, but raftkafka's tools and client work only with "
             "raftkafka nodes: use Kafka's own tools there, or copy its records with rk capture",
+        )
+
+
+class OldReleaseError(UnusableBrokerError):
+    """The node runs a release before 0.6.0."""
+
+    def __init__(self, address: str) -> None:
+        super().__init__(
+            ErrorCode.UNSUPPORTED_VERSION,
+            f"{address} runs a release before 0.6.0, with which this client and this rk do not work: use those of its "
+            "release, or upgrade the cluster, either node by node through 0.6.0 or with a full stop",
         )
 
 

@@ -5,10 +5,11 @@ from __future__ import annotations
 import ssl
 from typing import Final
 
-from raftkafka.client.connection.address import parse_bootstrap
+from raftkafka.client.connection.address import Address, parse_bootstrap
 from raftkafka.client.connection.connection import Connection, ConnectionFailedError, NodeCredentials
 from raftkafka.client.connection.pool import Channel, Connect
 from raftkafka.client.connection.refused_certificates import refused_certificate
+from raftkafka.client.connection.release_check import check_release
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.rights import USER_PREFIX
@@ -60,7 +61,7 @@ def as_node(
         failures: list[ConnectionFailedError] = []
         for route in dict.fromkeys([Route(host, port, context), own.route(host, port, context)]):
             try:
-                return await Connection.open(
+                connection = await Connection.open(
                     route.host,
                     route.port,
                     client_id=client_id,
@@ -70,6 +71,9 @@ def as_node(
                 )
             except ConnectionFailedError as error:
                 failures.append(error)
+            else:
+                await check_release(connection, Address(host, port), timeout_s=_CONNECT_TIMEOUT_S)
+                return connection
         for failure in reversed(failures):
             # A node would keep trying, because its peer may renew the certificate.
             if isinstance(failure.__cause__, ssl.SSLCertVerificationError):

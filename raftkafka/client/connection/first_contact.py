@@ -14,6 +14,7 @@ from typing import Final
 from raftkafka.client.connection import names
 from raftkafka.client.connection.address import Address
 from raftkafka.client.connection.connection import Connection, ConnectionClosedError, ConnectionFailedError
+from raftkafka.client.connection.release_check import check_release
 from raftkafka.client.connection.security import ClientSecurity
 from raftkafka.client.types import OtherBrokerError
 from raftkafka.model.api.cluster import ApiVersions
@@ -29,13 +30,14 @@ _ANSWER: Final = Struct(">ii")  # size, correlation id
 
 
 class FirstContact:
-    """The default `Connect` of clients. It raises OtherBrokerError if the server is not a raftkafka node."""
+    """The default `Connect` of clients. It raises UnusableBrokerError for other brokers, and for nodes that are too old."""
 
     def __init__(self, security: ClientSecurity, client_id: str, connect_timeout_ms: int) -> None:
         self.busy_poll: BusyPoll | None = None
         self._tls = security.tls
+        self._timeout_s = connect_timeout_ms / 1000
         self._open = partial(
-            Connection.open, client_id=client_id, connect_timeout_s=connect_timeout_ms / 1000, login=security.login
+            Connection.open, client_id=client_id, connect_timeout_s=self._timeout_s, login=security.login
         )
         self._has_met_a_node = False
         self._hung_up: set[Address] = set()
@@ -55,6 +57,7 @@ class FirstContact:
                 self._hung_up.add(address)
             raise
         connection.on_close.append(lambda closed: self._on_close(address, closed))
+        await check_release(connection, address, timeout_s=self._timeout_s)
         return connection
 
     def _on_close(self, address: Address, connection: Connection) -> None:

@@ -9,7 +9,7 @@ from typing import Any, Final, Protocol, TypeVar
 from raftkafka.client.connection.address import Address, parse_bootstrap
 from raftkafka.client.connection.connection import ConnectionFailedError
 from raftkafka.client.connection.unreachable import UnreachableBrokers, named
-from raftkafka.client.types import AuthenticationFailedError, NoTokenError, NotReachableError, OtherBrokerError
+from raftkafka.client.types import AuthenticationFailedError, NoTokenError, NotReachableError, UnusableBrokerError
 from raftkafka.model.api import Request, Response, ResponseT_co
 from raftkafka.model.errors import RaftKafkaError
 
@@ -17,7 +17,7 @@ __all__ = ["Address", "Channel", "ChannelPool", "Connect", "parse_bootstrap"]
 
 _T = TypeVar("_T")
 
-PERMANENT: Final = (AuthenticationFailedError, OtherBrokerError)
+PERMANENT: Final = (AuthenticationFailedError, UnusableBrokerError)
 """The failures of a connection attempt that retrying does not mend."""
 
 HEDGE_S: Final = 0.1
@@ -136,7 +136,7 @@ class ChannelPool:
         By default, connected addresses are tried first. Addresses that lost the previous race are tried last.
 
         Raises:
-            AuthenticationFailedError, OtherBrokerError: every attempt failed, at least one of them with this error.
+            AuthenticationFailedError, UnusableBrokerError: every attempt failed, at least one of them with this error.
             NotReachableError: every attempt failed; the message lists each address with its error.
         """
         live = {address for (address, _), channel in self._channels.items() if connected_first and not channel.closed}

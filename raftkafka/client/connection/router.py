@@ -20,7 +20,7 @@ from raftkafka.client.connection.loop_thread import LoopThread
 from raftkafka.client.connection.missing_partitions import MissingPartitions
 from raftkafka.client.connection.pool import PERMANENT, Channel, ChannelPool, Connect
 from raftkafka.client.connection.unreadable import UnreadableTopics
-from raftkafka.client.types import NoTokenError, NotReachableError, OtherBrokerError
+from raftkafka.client.types import NoTokenError, NotReachableError, UnusableBrokerError
 from raftkafka.model.api import Request, ResponseT_co
 from raftkafka.model.api.cluster import Metadata, MetadataResponse
 from raftkafka.model.backoff import Backoff
@@ -300,7 +300,7 @@ class Router:
         except RaftKafkaError as error:
             self._failures += 1
             # The second attempt knows more than the first: see `first_contact`.
-            if self._failures == 2 and not isinstance(error, OtherBrokerError):
+            if self._failures == 2 and not isinstance(error, UnusableBrokerError):
                 lacks_token = isinstance(error.__cause__, NoTokenError)  # then no broker is at fault
                 _log.warning("%s" if lacks_token else "no answer to Metadata: %s", error)
             self._last_failure = error
