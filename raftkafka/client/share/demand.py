@@ -118,7 +118,7 @@ class Polling:
         due = inf
         for lot in self._buffer.lots:
             # What an empty poll has asked for waits for the next poll, which may come much later.
-            until = lot.received_at + (WAIT_MAX_S if lot.can_return and not self._limit else lot.lock_s)
+            until = lot.received_at + (lot.lock_s if self._limit else WAIT_MAX_S)
             if until <= now:
                 lot.trim()
             else:

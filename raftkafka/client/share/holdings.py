@@ -35,13 +35,13 @@ class Parcel:
     kinds: dict[Lot, dict[int, int]]
     renews: bool
 
-    def row(self, key: TopicIdPartition, *, explains: bool) -> SharePartitionRow:
-        """If it `explains`, each record with a failure gets a batch of its own."""
+    def row(self, key: TopicIdPartition) -> SharePartitionRow:
+        """Each record with a failure gets a batch of its own."""
         merged: dict[int, int] = {}
         explained: dict[int, AcknowledgementBatch] = {}
         for lot, kinds in self.kinds.items():
             merged |= kinds
-            for at in _with_failures(lot, kinds) if explains else ():
+            for at in _with_failures(lot, kinds):
                 explained[at] = AcknowledgementBatch(
                     first_offset=at, last_offset=at, acknowledge_types=bytes([kinds[at]]), failure=lot.failures[at]
                 )

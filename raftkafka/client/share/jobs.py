@@ -54,9 +54,7 @@ class Jobs(Generic[_Runner]):
         self._concurrency = self._places = concurrency
         """`_places` also has one for each detached handler."""
         # Two fetches: one is on its way while the handlers work on the other.
-        self._prefetch = Prefetch(
-            buffer, records_max=2 * settings.max_poll_records, max_hold_s=settings.max_hold_ms / 1000
-        )
+        self._prefetch = Prefetch(buffer, records_max=2 * settings.max_poll_records)
         self._announced: list[Job] = []
         self._confirmed: deque[Job] = deque()
         self._suspect: Job | None = None

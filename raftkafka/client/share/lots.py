@@ -27,7 +27,7 @@ from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import Record, decode_records
 
 RENEWED_AT: Final = 1 / 3
-"""The part of a lock's duration after which it is renewed. An older broker may have used up half before it responded."""
+"""The part of a lock's duration after which it is renewed."""
 
 _OFFSET: Final = itemgetter(0)
 _START: Final = int(AcknowledgeType.START)
@@ -41,7 +41,7 @@ class Lot:
     """
 
     __slots__ = (
-        "can_return", "caution", "damage", "failures", "finished", "gone", "in_flight", "is_pressing", "is_reserved",
+        "caution", "damage", "failures", "finished", "gone", "in_flight", "is_pressing", "is_reserved",
         "key", "lock_s", "locked_until", "lost", "offsets", "open", "received_at", "records", "refused", "renew_at",
         "renew_until", "renewals", "started", "taken", "topic_partition", "unrenewable", "unrenewed", "unsent", "width",
     )  # fmt: skip
@@ -54,14 +54,11 @@ class Lot:
         now: float,
         *,
         is_reserved: bool = False,
-        can_return: bool = False,
     ) -> None:
         self.key = key
         self.topic_partition = topic_partition
         self.is_reserved = is_reserved
         """A delivery counts only once its start is announced."""
-        self.can_return = can_return
-        """False at an older node, where giving a record back costs an attempt."""
         self.caution = Caution.NONE
         """The highest of any record."""
         self.offsets = range(0)
@@ -185,7 +182,7 @@ class Lot:
         """No work on these records has begun."""
         offsets = [each.offset for each in records]
         self.open.difference_update(offsets)
-        self.unsent |= dict.fromkeys(offsets, AcknowledgeType.RETURN if self.can_return else AcknowledgeType.RELEASE)
+        self.unsent |= dict.fromkeys(offsets, AcknowledgeType.RETURN)
         self.is_pressing = True
 
     def trim(self, keep: int = 0) -> None:

@@ -70,7 +70,7 @@ class ShareMachine:
             self._leaders.answered(sent.node, now, has_records=bool(lots))
         for lot in lots:
             # The partition may have moved, or the reader may have changed, while the fetch was in flight.
-            if lot.key in session.partitions and (lot.is_reserved == self.demand.reserves or not lot.can_return):
+            if lot.key in session.partitions and lot.is_reserved == self.demand.reserves:
                 self.demand.receive(lot, now)
             else:
                 lot.trim()

@@ -10,7 +10,6 @@ from math import inf
 from typing import Final
 
 from raftkafka.client.share.demand import WAIT_MAX_S, Buffer
-from raftkafka.client.share.lots import Lot
 
 PREFETCH_S: Final = 0.1
 """A handler that takes longer than this is slow."""
@@ -21,11 +20,10 @@ _WEIGHT: Final = 0.1
 class Prefetch:
     """`records` is how many to fetch ahead."""
 
-    def __init__(self, buffer: Buffer, *, records_max: int, max_hold_s: float) -> None:
+    def __init__(self, buffer: Buffer, *, records_max: int) -> None:
         self.records = 0
         self._buffer = buffer
         self._records_max = records_max
-        self._max_hold_s = max_hold_s
         self._handled = 0
         self._mean_s = 0.0
         self._allowance = 0
@@ -49,17 +47,12 @@ class Prefetch:
         for lot in self._buffer.lots:
             if not (waiting := lot.waiting):
                 continue
-            until = lot.received_at + (WAIT_MAX_S if lot.can_return else self._costly_wait_s(lot))
+            until = lot.received_at + WAIT_MAX_S
             if until <= now:
                 keep = min(waiting, free, room)
             else:
-                keep, due = min(waiting, room) if lot.can_return else waiting, min(due, until)
+                keep, due = min(waiting, room), min(due, until)
             if keep < waiting:
                 lot.trim(keep)
             free, room = max(0, free - keep), max(0, room - keep)
         return due
-
-    def _costly_wait_s(self, lot: Lot) -> float:
-        """At an older node, giving a record back costs an attempt. So it waits longer, above all if it has had others."""
-        is_retried = any(each.delivery_count > 1 for each in lot.records[lot.taken :])
-        return max(lot.lock_s, self._max_hold_s) if is_retried else lot.lock_s

@@ -85,7 +85,7 @@ class Retries:
         while self._heap:
             each = self._heap.pop()
             is_at_risk = now < each.until and rules.is_last_but_one(each.delivery_count) and not rules.has_letters
-            _end(each, AcknowledgeType.RETURN if is_at_risk and each.lot.can_return else AcknowledgeType.RELEASE, now)
+            _end(each, AcknowledgeType.RETURN if is_at_risk else AcknowledgeType.RELEASE, now)
 
 
 def _safe_until(waiting: _Waiting, now: float) -> float:

@@ -25,7 +25,6 @@ from raftkafka.model.api.share_fetch import (
     OPEN_EPOCH,
     RECORD_LIMIT,
     RESERVE,
-    RESERVE_AND_EXPLAIN,
     ShareAcknowledge,
     ShareAcknowledgeResponse,
     ShareFetch,
@@ -85,9 +84,6 @@ class ShareSession:
         self.not_before = 0.0
         self._node = node
         self._surroundings = surroundings
-        self._mode = RESERVE_AND_EXPLAIN
-        """The highest acquire mode that the node has not refused. The first fetches of a connection find it out."""
-        self._is_mode_known = False
         self._epoch = OPEN_EPOCH
         self._known: Collection[TopicIdPartition] = ()
         """The partitions that the broker has in the session."""
@@ -113,8 +109,7 @@ class ShareSession:
         if not self.can_send(now):
             return min(due, self.not_before) if now < self.not_before else due
         if self._epoch == OPEN_EPOCH and (ask.records or has_news):
-            is_probe = not (self._is_mode_known or reserves)
-            self._fetch(Ask() if has_news or is_probe else ask, {}, reserves=reserves or is_probe)
+            self._fetch(Ask() if has_news else ask, {}, reserves=reserves)
             ask = Ask()
         if has_news or self.fetch is not None:
             self._send_news(now, will_fetch=ask.records > 0, is_urgent=is_urgent, ends_fetch=wish.withdraws)
@@ -156,19 +151,14 @@ class ShareSession:
             min_bytes=settings.fetch_min_bytes,
             max_bytes=settings.fetch_max_bytes,
             max_records=ask.records,
-            acquire_mode=self._mode if reserves else RECORD_LIMIT,
-            partitions=(*self._rows(parcels), *map(_row, added)),
+            acquire_mode=RESERVE if reserves else RECORD_LIMIT,
+            partitions=(*_rows(parcels), *map(_row, added)),
             forgotten=tuple(map(_row, gone)),
         )
         self.fetch, self.asked = self._send(request, parcels, partitions), ask.records
 
     def _acknowledge(self, parcels: Parcels, *, renews: bool = False) -> None:
-        self._send(self._acknowledgement(self._epoch, self._rows(parcels), renews=renews), parcels, {})
-
-    def _rows(self, parcels: Parcels) -> tuple[SharePartitionRow, ...]:
-        """An older node would end the connection if it got a failure."""
-        explains = self._mode >= RESERVE_AND_EXPLAIN
-        return tuple([parcel.row(key, explains=explains) for key, parcel in parcels.items()])
+        self._send(self._acknowledgement(self._epoch, _rows(parcels), renews=renews), parcels, {})
 
     def _acknowledgement(self, epoch: int, rows: tuple[SharePartitionRow, ...], *, renews: bool) -> ShareAcknowledge:
         group_id, member_id = self._surroundings.settings.group_id, self._surroundings.member_id
@@ -202,7 +192,7 @@ class ShareSession:
         elif answer.error_code is not ErrorCode.NONE:
             self._refused(sent, ApiError(answer.error_code, answer.error_message or ""), now)
         else:
-            self._failures, self._is_mode_known = 0, True
+            self._failures = 0
             self.holdings.add(lots := self._take(sent, answer, now))
             return lots
         return []
@@ -210,10 +200,6 @@ class ShareSession:
     def _refused(self, sent: Sent, error: ApiError, now: float) -> None:
         """The broker has applied nothing. A member that opens a new session keeps the records that it still holds."""
         self._epoch, self._known = OPEN_EPOCH, ()
-        if not self._is_mode_known and error.code is ErrorCode.INVALID_REQUEST:
-            self._mode -= 1
-            self._is_mode_known = self._mode == RECORD_LIMIT
-            return
         self.back_off(now)
         if error.code.retriable:
             if self._failures == _WARNED_AT:
@@ -231,7 +217,6 @@ class ShareSession:
 
     def disconnected(self, now: float) -> None:
         self.is_connected, self._epoch, self._known = False, OPEN_EPOCH, ()
-        self._mode, self._is_mode_known = RESERVE_AND_EXPLAIN, False
         self.holdings.lose(ApiError(ErrorCode.NETWORK_EXCEPTION, f"the connection to node {self._node} has ended"))
         self.back_off(now)
 
@@ -244,7 +229,7 @@ class ShareSession:
 
     def _take(self, sent: Sent, answer: ShareFetchResponse | ShareAcknowledgeResponse, now: float) -> list[Lot]:
         lock_s, settings, lots = answer.lock_timeout_ms / 1000, self._surroundings.settings, []
-        is_reserved = isinstance(sent.request, ShareFetch) and sent.request.acquire_mode >= RESERVE
+        is_reserved = isinstance(sent.request, ShareFetch) and sent.request.acquire_mode == RESERVE
         if answer.throttle_time_ms:
             self._pause(now + answer.throttle_time_ms / 1000)  # the broker mutes a throttled connection (KIP-219)
         for row in answer.partitions:
@@ -261,7 +246,7 @@ class ShareSession:
                 if not row.error_code.retriable:
                     self._surroundings.refused(ApiError(row.error_code, f"{name}: {row.error_message or ''}"))
             elif row.acquired:
-                lot = Lot(key, name, lock_s, now, is_reserved=is_reserved, can_return=self._mode >= RESERVE)
+                lot = Lot(key, name, lock_s, now, is_reserved=is_reserved)
                 lot.fill(row, check_crcs=settings.check_crcs)
                 if lot.damage is not None:
                     _log.error("%s: releasing records that cannot be read: %s", name, lot.damage)
@@ -269,6 +254,10 @@ class ShareSession:
         if sent.parcels:
             self._settle_all(sent, ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, "the response lacks the partition"), now)
         return lots
+
+
+def _rows(parcels: Parcels) -> tuple[SharePartitionRow, ...]:
+    return tuple([parcel.row(key) for key, parcel in parcels.items()])
 
 
 def _row(key: TopicIdPartition) -> SharePartitionRow:

@@ -31,7 +31,7 @@ RECORD_LIMIT: Final = 1
 RESERVE: Final = 2
 """Only the native protocol has this acquire mode, and the types START and RETURN."""
 RESERVE_AND_EXPLAIN: Final = 3
-"""It acquires as RESERVE does. A node that accepts it also takes a `Failure` with an acknowledgement."""
+"""It acquires as RESERVE does. The client of release 0.6.0 sends a `Failure` only to a node that accepts this mode."""
 
 FAILURE_TYPE_MAX_BYTES: Final = 256
 FAILURE_TEXT_MAX_BYTES: Final = 1_024
@@ -77,10 +77,9 @@ class AcknowledgementBatch:
     each offset: 0 gap, 1 accept, 2 release, 3 reject, 4 renew, 5 start or 6 return.
 
     After a start, the delivery of a reserved record counts. A return gives back a record on which no work has begun, and
-    its delivery does not count. A node that refuses acquire mode 2 also refuses these two types.
+    its delivery does not count.
 
-    If a release or a rejection ends a record, its dead letter has the `failure`. Send one only to a node that has accepted
-    acquire mode 3.
+    If a release or a rejection ends a record, its dead letter has the `failure`.
     """
 
     first_offset: Int64
@@ -104,9 +103,8 @@ class ShareFetch(Request["ShareFetchResponse"]):
 
     With `acquire_mode` 0, the broker may exceed `max_records` to finish a batch, and may leave records to other members.
     Mode 1 does neither. Mode 2 is like 1, but only *reserves* the records: a delivery that ends before the member has
-    announced its start does not count. Mode 3 is like 2, and tells the member that the node takes failures with
-    acknowledgements. A request that renews locks needs `is_renew_ack`. It acquires nothing, so its wait and its three limits
-    must be 0.
+    announced its start does not count. Mode 3 is the same as 2. A request that renews locks needs `is_renew_ack`.
+    It acquires nothing, so its wait and its three limits must be 0.
     """
 
     api_key: ClassVar[int] = 78

@@ -7,9 +7,7 @@ from dataclasses import dataclass
 
 from raftkafka.model.api.share_fetch import (
     OPEN_EPOCH,
-    RECORD_LIMIT,
     RESERVE,
-    RESERVE_AND_EXPLAIN,
     AcknowledgeType,
     AcquiredRecords,
     Caution,
@@ -76,9 +74,8 @@ def kinds_of(row):
 class Node:
     """`logs` has the partitions that it leads. `refusals` are the errors of its next requests."""
 
-    def __init__(self, *, is_old=False, allows_renewals=True, mode_max=RESERVE_AND_EXPLAIN):
-        self.is_old, self.allows_renewals = is_old, allows_renewals
-        self.mode_max = RECORD_LIMIT if is_old else mode_max
+    def __init__(self, *, allows_renewals=True):
+        self.allows_renewals = allows_renewals
         self.logs: dict[TopicIdPartition, list[Entry]] = {}
         self.requests, self.responses, self.refusals = deque(), deque(), deque()
         self.is_silent = False
@@ -136,8 +133,6 @@ class Node:
         )
 
     def _refusal(self, request):
-        if isinstance(request, ShareFetch) and request.acquire_mode > self.mode_max:
-            return ErrorCode.INVALID_REQUEST
         if self.refusals:
             return self.refusals.popleft()
         if request.session_epoch == OPEN_EPOCH:
@@ -148,9 +143,7 @@ class Node:
 
     def _acknowledge(self, request, row, now):
         kinds, log = kinds_of(row), self.logs.get((row.topic_id, row.partition))
-        assert not (self.is_old and {AcknowledgeType.START, AcknowledgeType.RETURN} & set(kinds.values()))
         assert all((kind == AcknowledgeType.RENEW) == request.is_renew_ack for kind in kinds.values())
-        assert self.mode_max >= RESERVE_AND_EXPLAIN or not any(each.failure for each in row.acknowledgements)
         if kinds and log is None:
             return ErrorCode.NOT_LEADER_OR_FOLLOWER
         if any(log[offset].holder is not self for offset in kinds) or (

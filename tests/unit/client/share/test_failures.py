@@ -9,8 +9,7 @@ import pytest
 from raftkafka.client import RejectRecord
 from raftkafka.client.share import holdings
 from raftkafka.client.share.verdicts import failure_of
-from raftkafka.model.api.share_fetch import RECORD_LIMIT, RESERVE, RESERVE_AND_EXPLAIN, AcknowledgeType, Failure
-from tests.unit.client.share.model import Node
+from raftkafka.model.api.share_fetch import AcknowledgeType, Failure
 from tests.unit.client.share.world import FAILURE, World
 
 
@@ -40,16 +39,15 @@ def test_any_exception_has_a_failure_that_can_be_sent(error, kind, text):
     assert failure_of(error) == Failure(type=kind, text=text)
 
 
-@pytest.mark.parametrize("mode_max", [RECORD_LIMIT, RESERVE, RESERVE_AND_EXPLAIN])
-def test_only_a_node_that_takes_failures_gets_them(mode_max):
-    world = World([Node(is_old=mode_max == RECORD_LIMIT, mode_max=mode_max)])
+def test_a_rejection_takes_its_failure_along():
+    world = World()
     world.produce(0)
     world.flow()
     (job,) = world.running
     world.finish(job, AcknowledgeType.REJECT)
     world.advance(1)
-    assert (world.logs[0][0].outcome, job.lot.is_reserved) == (AcknowledgeType.REJECT, mode_max >= RESERVE)
-    assert [each for sent in world.sent for each in explained(sent)] == [(0, FAILURE)] * (mode_max > RESERVE)
+    assert (world.logs[0][0].outcome, job.lot.is_reserved) == (AcknowledgeType.REJECT, True)
+    assert [each for sent in world.sent for each in explained(sent)] == [(0, FAILURE)]
 
 
 def test_a_release_that_has_waited_takes_its_failure_along():

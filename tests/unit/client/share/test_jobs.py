@@ -202,18 +202,8 @@ def test_a_distant_leader_gets_its_turn():
     assert [partition for partition, _ in world.started].count(0) >= 3
 
 
-def test_at_an_older_node_a_surplus_waits_because_a_release_costs_an_attempt():
-    world = World([Node(is_old=True), Node(is_old=True)])
-    world.produce(0)
-    world.produce(1)
-    world.advance(LOCK_S - 1)
-    work_slowly(world, 2)
-    assert [(each.outcome, each.deliveries) for each in world.entries().values()] == [(AcknowledgeType.ACCEPT, 1)] * 2
-
-
-@pytest.mark.parametrize("is_old", [False, True])
-def test_a_poll_gives_back_what_the_application_does_not_get(is_old):
-    world = World([Node(is_old=is_old), Node(is_old=is_old)], concurrency=0)
+def test_a_poll_gives_back_what_the_application_does_not_get():
+    world = World([Node(), Node()], concurrency=0)
     world.produce(0)
     world.produce(1)
     world.machine.polling.begin(1, world.now)
@@ -221,9 +211,9 @@ def test_a_poll_gives_back_what_the_application_does_not_get(is_old):
     world.flow()
     ((_, (record,)),) = world.machine.polling.take(world.now)
     world.step()
-    world.advance(LOCK_S if is_old else WAIT_MAX_S)
+    world.advance(WAIT_MAX_S)
     assert world.held() == {(record.partition, 0)}
-    assert world.logs[1 - record.partition][0].deliveries == is_old
+    assert world.logs[1 - record.partition][0].deliveries == 0
 
 
 def test_only_the_first_fetch_names_every_partition():

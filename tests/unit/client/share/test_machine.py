@@ -144,16 +144,14 @@ class HealthyWorker(Worker):
 
 class FaultyWorker(Worker):
     @initialize(
-        nodes=st.lists(st.sampled_from([False, False, True]), min_size=1, max_size=3),
+        nodes=st.integers(1, 3),
         allows_renewals=st.sampled_from([True, True, False]),
         concurrency=CONCURRENCY,
         backlog=INDEX,
         warm_up=INDEX,
     )
     def start(self, nodes, allows_renewals, concurrency, backlog, warm_up):
-        self.begin(
-            [Node(is_old=each, allows_renewals=allows_renewals) for each in nodes], concurrency, backlog, warm_up
-        )
+        self.begin([Node(allows_renewals=allows_renewals) for _ in range(nodes)], concurrency, backlog, warm_up)
 
     @rule(seconds=st.sampled_from([0.02, 0.6, LOCK_S + 0.1]))
     def stall_the_network(self, seconds):
@@ -180,7 +178,7 @@ class FaultyWorker(Worker):
         world = getattr(self, "world", None)
         if world is not None:
             self.finish_everything()
-            assert any(node.is_old for node in world.nodes) or not -world.unsettled, "a verdict is settled twice"
+            assert not -world.unsettled, "a verdict is settled twice"
 
 
 @pytest.mark.long

@@ -37,8 +37,7 @@ def place_of(job):
 class World:
     """Partition `n` begins at node `n` modulo their number. Records are known by their partition and offset.
 
-    `unsettled` counts the verdicts that are neither confirmed nor reported, and `sent` has every request. An old node
-    takes a record back by a release, which no handler has given, so the count can be negative.
+    `unsettled` counts the verdicts that are neither confirmed nor reported, and `sent` has every request.
     """
 
     def __init__(self, nodes=1, *, partitions=None, concurrency=1, **settings):
