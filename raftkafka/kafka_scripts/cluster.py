@@ -60,17 +60,11 @@ def main(arguments: argparse.Namespace) -> int:
 
 async def _unregister(node_id: int, servers: str, config_file: str | None) -> None:
     from raftkafka.kafka_scripts.admin import admin_at
-    from raftkafka.model.errors import ApiError, ErrorCode
 
     if not -(1 << 31) <= node_id < 1 << 31:
         raise UsageError(f"argument --id/-i: {node_id} is not a node id")
     async with admin_at(servers, config_file) as admin:
-        try:
-            await admin.unregister_broker(node_id)
-        except ApiError as error:
-            if error.code is ErrorCode.UNSUPPORTED_VERSION:
-                raise UsageError("The target cluster does not support the broker unregistration API.") from error
-            raise
+        await admin.unregister_broker(node_id)
     sys.stdout.write(f"Broker {node_id} is no longer registered.\n")
 
 

@@ -63,7 +63,6 @@ def run() -> NoReturn:
 def main(parsed: Parsed) -> int:
     from raftkafka.client.types import TopicPartition
     from raftkafka.kafka_scripts.admin import admin_at
-    from raftkafka.model.errors import ApiError, ErrorCode
 
     servers = parsed.either("bootstrap-server", "broker-list")
     if servers is None:
@@ -91,14 +90,7 @@ def main(parsed: Parsed) -> int:
             code = int(len(led) < len(found))
             if not led:
                 return code
-            try:
-                offsets = await admin.list_offsets(dict.fromkeys(led, time))
-            except ApiError as error:
-                if error.code is not ErrorCode.INVALID_REQUEST or not -6 <= time <= -4:
-                    raise
-                if time != -4:  # a node of a release without tiered storage has only local records
-                    return code
-                offsets = await admin.list_offsets(dict.fromkeys(led, -2))
+            offsets = await admin.list_offsets(dict.fromkeys(led, time))
         _print((each, int(offsets[each].offset)) for each in led)
         return code
 

@@ -31,8 +31,7 @@ TOOL: Final = tool(
     Option("node-id", "Only the node with this id, whatever its roles are.", "id"),
 )
 _PROC: Final = Path("/proc")
-_STARTS: Final = ("kafka-server-start.sh", "raftkafka.kafka_scripts.server_start", "raftkafka.cli.scripts.server_start")
-"""The last one is in the command line of a broker that an earlier release started."""
+_STARTS: Final = ("kafka-server-start.sh", "raftkafka.kafka_scripts.server_start")
 _COMMANDS: Final = ("rk", "raftkafka.cli.main")
 _WITH_VALUE: Final = ("-X", "-W")
 """Interpreter options that take an argument."""

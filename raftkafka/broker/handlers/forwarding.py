@@ -70,11 +70,10 @@ async def forward(
 
 
 def _refusal(request: Request[ResponseT_co], error: ApiError) -> ResponseT_co:
-    """A controller of an earlier release names only the number of an API that it lacks, so the facts replace its message."""
-    facts, message = request.facts, error.message
-    if facts.ability and error.code is ErrorCode.UNSUPPORTED_VERSION and message.startswith("version "):
-        lack = facts.lack or f"cannot {facts.ability}"
-        message = f"The controller runs a release that {lack}. Upgrade it first."
+    """A controller of an earlier release names only the number of an API that it lacks."""
+    message = error.message
+    if error.code is ErrorCode.UNSUPPORTED_VERSION and message.startswith("version "):
+        message = f"The controller runs a release that lacks {type(request).__name__}. Upgrade it first."
     return request.refusal(error.code, message)
 
 

@@ -410,68 +410,50 @@ class Admin(
     async def describe_compiled_code(self) -> dict[NodeId, CompiledCode]:
         """Return the compiled modules that each node has and lacks. Needs DESCRIBE on the cluster. Raises ApiError.
 
-        Nodes that do not respond, or run a release before 0.4.0, are omitted.
+        Nodes that do not respond are omitted.
         """
-        from raftkafka.client.admin.recent_brokers import NoRecentBroker, ask_any_recent
         from raftkafka.model.api.compiled_code import DescribeCompiledCode
 
-        found = await ask_any_recent(self._router, DescribeCompiledCode(), self._read)
-        return {} if isinstance(found, NoRecentBroker) else {each.node_id: each for each in found.nodes}
+        return {each.node_id: each for each in (await self._read(DescribeCompiledCode())).nodes}
 
     async def describe_tiers(
         self, topics: Iterable[str] | None = None, *, wait_ms: int = 3_000
     ) -> DescribeTiersResponse:
         """Return the tiered partitions among these topics, or all, and what fails in the object store. Raises ApiError.
 
-        Nodes that do not respond within `wait_ms` are omitted. A release before 0.4.0 has nothing to report.
+        Nodes that do not respond within `wait_ms` are omitted.
         """
-        from raftkafka.model.api.tiers import DescribeTiers, DescribeTiersResponse
+        from raftkafka.model.api.tiers import DescribeTiers
 
         request = DescribeTiers(topics=None if topics is None else tuple(topics), wait_ms=max(1, wait_ms))
-        try:
-            return await self._read(request)
-        except ApiError as error:
-            if error.code is not ErrorCode.UNSUPPORTED_VERSION:
-                raise
-            return DescribeTiersResponse()
+        return await self._read(request)
 
     async def describe_replicas(
         self, partitions: Iterable[ReplicasOf] = (), *, wait_ms: int = 3_000
     ) -> tuple[ReplicaState, ...]:
         """Return the replicas of these partitions, or else the offline ones. Needs DESCRIBE on the cluster. Raises ApiError.
 
-        Nodes that do not respond within `wait_ms` are omitted. A release before 0.5.0 has nothing to report.
+        Nodes that do not respond within `wait_ms` are omitted.
         """
         from raftkafka.model.api.replicas import DescribeReplicas
 
         request = DescribeReplicas(partitions=tuple(partitions), wait_ms=max(1, wait_ms))
-        try:
-            return (await self._read(request)).replicas
-        except ApiError as error:
-            if error.code is not ErrorCode.UNSUPPORTED_VERSION:
-                raise
-            return ()
+        return (await self._read(request)).replicas
 
     async def check_node_files(self) -> CheckNodeFilesResponse:
         """Return the files with which nodes could not start again. Needs DESCRIBE on the cluster. Raises ApiError."""
-        from raftkafka.client.admin.recent_brokers import NoRecentBroker, ask_any_recent
-        from raftkafka.model.api.node_files import CheckNodeFiles, CheckNodeFilesResponse
+        from raftkafka.model.api.node_files import CheckNodeFiles
 
-        found = await ask_any_recent(self._router, CheckNodeFiles(), self._read)
-        # Releases before 0.5.0 have nothing to report.
-        return CheckNodeFilesResponse() if isinstance(found, NoRecentBroker) else found
+        return await self._read(CheckNodeFiles())
 
     async def describe_problems(self) -> DescribeProblemsResponse:
         """Return the background work that fails or stands still on any node. Raises ApiError.
 
         This needs DESCRIBE on the cluster. The subjects, and the causes of errors, also need ALTER on it.
         """
-        from raftkafka.client.admin.recent_brokers import NoRecentBroker, ask_any_recent
-        from raftkafka.model.api.problems import DescribeProblems, DescribeProblemsResponse
+        from raftkafka.model.api.problems import DescribeProblems
 
-        found = await ask_any_recent(self._router, DescribeProblems(), self._read)
-        # Releases before 0.5.0 have nothing to report.
-        return DescribeProblemsResponse(silent=found.silent) if isinstance(found, NoRecentBroker) else found
+        return await self._read(DescribeProblems())
 
     async def survey(self) -> Survey:
         """Return the brokers, voters, disks, topics and moves at once. Needs DESCRIBE on the cluster. Raises ApiError."""

@@ -50,7 +50,7 @@ class ControllerCalls(ABC):
         work_s: float = 0,
     ) -> _Answer:
         """`right` is the operation on the cluster that a refusal names, and `work_s` the time that the controller may need.
-        The request's facts must name its `ability`. Raises ApiError.
+        Raises ApiError.
         """
         # The bootstrap server may be a broker that leaves, so keep the list of the other brokers current.
         self._router.request_update()
@@ -63,10 +63,7 @@ class ControllerCalls(ABC):
                 ) from error
             if error.code is ErrorCode.NOT_CONTROLLER and error.message == error.code.name:
                 raise ApiError(error.code, "No controller has answered in time.") from error
-            if error.code is not ErrorCode.UNSUPPORTED_VERSION:
-                raise
-            text = f"This broker runs a release that cannot {request.facts.ability}. Upgrade it first."
-            raise ApiError(error.code, text) from error
+            raise
         check(response.error_code, response.error_message)
         return response
 

@@ -50,14 +50,8 @@ class CoordinatorCalls:
         return await coordinator.ask_until(request, code_of, timeout_s=self._timeout_s)
 
     async def _software(self, coordinator: Coordinator, group_id: GroupId) -> dict[str, str]:
-        """Return each member's client software. Older brokers do not support this request."""
-        request = DescribeMemberSoftware(group_id=group_id)
-        try:
-            response = await self._ask(coordinator, request, lambda it: it.error_code)
-        except ApiError as error:
-            if error.code is not ErrorCode.UNSUPPORTED_VERSION:
-                raise
-            return {}
+        """Return each member's client software."""
+        response = await self._ask(coordinator, DescribeMemberSoftware(group_id=group_id), lambda it: it.error_code)
         return {each.member_id: f"{each.name} {each.version}".strip() for each in response.members}
 
     async def _targets(

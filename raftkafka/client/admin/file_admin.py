@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
 from raftkafka.client.admin.controller_calls import ControllerCalls
-from raftkafka.model.errors import ApiError, ErrorCode
 
 if TYPE_CHECKING:
     from raftkafka.model.api.scopes import StoredPrefix
@@ -21,7 +20,7 @@ class FileAdministration(ControllerCalls):
     async def differing_passwords(self, passwords: Mapping[str, str]) -> set[str]:
         """Return the users that have a SCRAM credential of another password than this one. No password is sent.
 
-        Raises ApiError: CLUSTER_AUTHORIZATION_FAILED without ALTER on the cluster, UNSUPPORTED_VERSION.
+        Raises ApiError: CLUSTER_AUTHORIZATION_FAILED without ALTER on the cluster, UNSUPPORTED_VERSION from release 0.6.0.
         """
         from raftkafka.model.api.scram import PasswordProof
         from raftkafka.model.rights import ScramCredential, ScramMechanism
@@ -43,13 +42,9 @@ class FileAdministration(ControllerCalls):
         return differing
 
     async def _checked(self, proofs: Sequence[PasswordProof]) -> Sequence[CheckedPassword]:
-        from raftkafka.client.admin.recent_brokers import NoRecentBroker, ask_any_recent
         from raftkafka.model.api.scram import CheckPasswords
 
-        response = await ask_any_recent(self._router, CheckPasswords(proofs=tuple(proofs)), self._read)
-        if isinstance(response, NoRecentBroker):
-            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, "the brokers run a release that cannot compare passwords")
-        return response.results
+        return (await self._read(CheckPasswords(proofs=tuple(proofs)))).results
 
     async def sync_scopes(
         self, prefix: str = "", *, claimed: Sequence[str] = (), released: Sequence[str] = ()

@@ -35,7 +35,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import GroupId, MemberId
 
 _DESCRIBED_AS_CLASSIC: Final = frozenset({ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION})
-"""After these errors of ConsumerGroupDescribe, DescribeGroups has the answer."""
+"""After these errors of ConsumerGroupDescribe, DescribeGroups has the answer. The second means that the protocol is off."""
 
 
 class Groups(CoordinatorCalls):
@@ -64,7 +64,7 @@ class Groups(CoordinatorCalls):
         try:
             shared = await shares.describe(group_id, include_history)
         except ApiError as error:
-            if error.code not in (ErrorCode.UNSUPPORTED_VERSION, ErrorCode.INVALID_GROUP_ID):
+            if error.code is not ErrorCode.INVALID_GROUP_ID:
                 raise
             return found
         return found if shared.state == "Dead" else shared
@@ -87,12 +87,7 @@ class Groups(CoordinatorCalls):
         self, coordinator: Coordinator, group_id: GroupId, include_history: bool
     ) -> DescribedConsumerGroup:
         request = ConsumerGroupDescribe(group_ids=(group_id,), include_history=include_history)
-        try:
-            response = await self._ask(coordinator, request, lambda it: it.groups[0].error_code)
-        except ApiError as error:
-            if error.code is not ErrorCode.UNSUPPORTED_VERSION:
-                raise
-            return DescribedConsumerGroup(group_id=group_id, error_code=error.code)  # an older broker
+        response = await self._ask(coordinator, request, lambda it: it.groups[0].error_code)
         return response.groups[0]
 
     async def delete_groups(self, group_ids: Iterable[str]) -> None:

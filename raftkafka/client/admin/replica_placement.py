@@ -28,7 +28,7 @@ class SpreadError(RaftKafkaError):
 
 
 async def machines_of(admin: Admin) -> dict[int, str]:
-    """The machine of each broker. Empty if the controller is of an earlier release or refuses.
+    """The machine of each broker. Empty if the controller refuses.
 
     Raises ApiError if it does not respond: a placement could otherwise put all replicas on one machine.
     """

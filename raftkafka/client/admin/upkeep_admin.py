@@ -80,7 +80,7 @@ class UpkeepAdministration(ControllerCalls):
         await self._alter_upkeep("CANCEL", _brokers(node_ids), 0, False)
 
     async def describe_upkeep(self) -> DescribeUpkeepResponse:
-        """Return the controller's goals and their progress. Raises ApiError (UNSUPPORTED_VERSION from release 0.2)."""
+        """Return the controller's goals and their progress. Raises ApiError."""
         from raftkafka.model.api.upkeep import DescribeUpkeep
 
         return await self._ask_controller(DescribeUpkeep())

@@ -15,7 +15,6 @@ pipelined requests, the guard for nodes, the forwarding to the controller, the r
                served_by=ServedBy.CONTROLLER,
                sent_by=SentBy.ANYONE,
                rows=BY_TOPIC,
-               ability="pause topics",
            )
 
            topics: tuple[str, ...]
@@ -52,7 +51,7 @@ from importlib import import_module
 from pkgutil import iter_modules
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, cast, get_args
 
-from raftkafka.model.api.facts import Facts, SentBy, ServedBy
+from raftkafka.model.api.facts import Facts
 from raftkafka.model.api.refusals import error_fields, has_error_code, refused, refused_rows, required_fields, row_class
 from raftkafka.model.errors import ApiError, ErrorCode, InvariantViolationError
 
@@ -122,15 +121,8 @@ def _missing_from(request: type[Request]) -> Iterator[str]:
         yield f'the base class `Request["{response}"]`'
     if not isinstance(declared.get("api_key"), int):
         yield "`api_key: ClassVar[int] = ...`"
-    facts = declared.get("facts")
-    if not isinstance(facts, Facts):
+    if not isinstance(declared.get("facts"), Facts):
         yield "`facts = Facts(effect=..., served_by=..., sent_by=..., rows=...)`"
-    elif declared.get("api_key", 0) >= FIRST_OWN_KEY and _is_forwarded(facts) and not facts.ability:
-        yield "an `ability` in its facts, for the error when the controller is too old"
-
-
-def _is_forwarded(facts: Facts) -> bool:
-    return facts.served_by is ServedBy.CONTROLLER and facts.sent_by is SentBy.ANYONE
 
 
 def _declared_response(request: type[Request]) -> str | None:

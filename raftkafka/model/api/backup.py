@@ -50,8 +50,6 @@ class DescribeBackup(Request["DescribeBackupResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.BACKUP_STATE,
-        ability="back up or restore",
-        lack="has no backups",
     )
 
 
@@ -107,7 +105,6 @@ class SaveBackup(Request["SaveBackupResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.BACKUP_STATE,
-        ability="save a restore point on request",
     )
 
     controller_epoch: Size = -1
@@ -140,8 +137,6 @@ class ListBackups(Request["ListBackupsResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.BACKUPS,
-        ability="back up or restore",
-        lack="has no backups",
     )
 
     source: BackupSource = BackupSource()
@@ -193,8 +188,6 @@ class VerifyBackup(Request["VerifyBackupResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.BACKUPS,
-        ability="back up or restore",
-        lack="has no backups",
     )
 
     verify_id: str
@@ -251,8 +244,6 @@ class RestoreBackup(Request["RestoreBackupResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.BACKUPS,
-        ability="back up or restore",
-        lack="has no backups",
     )
 
     restore_id: str
@@ -293,8 +284,6 @@ class CancelRestore(Request["CancelRestoreResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.BACKUPS,
-        ability="back up or restore",
-        lack="has no backups",
     )
 
     restore_id: str

@@ -81,10 +81,6 @@ class Facts:
     """None if the request is refused only as a whole, or if its class overrides `refusal`."""
     purpose: str = purposes.FORWARD
     """The connection on which a node forwards a client's request to the controller."""
-    ability: str = ""
-    """Completes "a release that cannot ...", for the error when a broker or the controller is too old for the API."""
-    lack: str = ""
-    """Completes "The controller runs a release that ...", if "cannot" and the `ability` do not."""
 
     @property
     def only_reads(self) -> bool:

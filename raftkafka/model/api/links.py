@@ -104,8 +104,6 @@ class CheckLink(Request["CheckLinkResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.LINK_CHANGES,
-        ability="follow another cluster",
-        lack="has no links",
     )
 
     name: str = ""
@@ -141,8 +139,6 @@ class CreateLink(Request["CreateLinkResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.LINK_CHANGES,
-        ability="follow another cluster",
-        lack="has no links",
     )
 
     name: str
@@ -178,8 +174,6 @@ class AlterLink(Request["AlterLinkResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.LINK_CHANGES,
-        ability="follow another cluster",
-        lack="has no links",
     )
 
     name: str
@@ -205,8 +199,6 @@ class DeleteLink(Request["DeleteLinkResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.LINK_CHANGES,
-        ability="follow another cluster",
-        lack="has no links",
     )
 
     name: str
@@ -252,8 +244,6 @@ class DescribeLinks(Request["DescribeLinksResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.LINK_STATES,
-        ability="follow another cluster",
-        lack="has no links",
     )
 
     name: str | None = None
@@ -334,8 +324,6 @@ class PromoteLink(Request["PromoteLinkResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.LINK_CHANGES,
-        ability="follow another cluster",
-        lack="has no links",
     )
 
     name: str

@@ -83,7 +83,6 @@ class DeleteSchemas(Request["DeleteSchemasResponse"]):
         served_by=ServedBy.CONTROLLER,
         sent_by=SentBy.ANYONE,
         rows=None,
-        ability="empty the schema registry",
     )
 
 

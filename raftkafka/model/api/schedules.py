@@ -36,7 +36,6 @@ class DescribeSchedules(Request["DescribeSchedulesResponse"]):
         served_by=ServedBy.RECEIVER,
         sent_by=SentBy.ANYONE,
         rows=BY_PARTITION,
-        ability="deliver records later",
     )
 
     partitions: tuple[SchedulePartition, ...] = ()
@@ -88,7 +87,6 @@ class CancelScheduled(Request["CancelScheduledResponse"]):
         served_by=ServedBy.RECEIVER,
         sent_by=SentBy.ANYONE,
         rows=None,
-        ability="deliver records later",
     )
 
     topic_id: TopicId

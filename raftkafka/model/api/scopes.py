@@ -25,7 +25,6 @@ class SyncScopes(Request["SyncScopesResponse"]):
         served_by=ServedBy.CONTROLLER,
         sent_by=SentBy.ANYONE,
         rows=None,
-        ability="store scopes",
     )
 
     prefix: str = ""

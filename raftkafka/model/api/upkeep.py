@@ -26,7 +26,6 @@ class UnregisterBroker(Request["UnregisterBrokerResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.PLANS,
-        ability="balance, drain or remove brokers",
     )
 
     broker_id: AnyNode
@@ -65,7 +64,6 @@ class AlterUpkeep(Request["AlterUpkeepResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.PLANS,
-        ability="balance, drain or remove brokers",
     )
 
     action: UpkeepAction
@@ -142,7 +140,6 @@ class DescribeUpkeep(Request["DescribeUpkeepResponse"]):
         sent_by=SentBy.ANYONE,
         rows=None,
         purpose=purposes.PLANS,
-        ability="balance, drain or remove brokers",
     )
 
 

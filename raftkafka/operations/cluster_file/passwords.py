@@ -81,7 +81,12 @@ async def outdated(admin: Admin, users: Mapping[str, User], passwords: Passwords
     except ApiError as error:
         if error.code not in (ErrorCode.CLUSTER_AUTHORIZATION_FAILED, ErrorCode.UNSUPPORTED_VERSION):
             raise
-        why = error.message if error.code is ErrorCode.UNSUPPORTED_VERSION else "your user needs alter on the cluster"
+        is_old = error.code is ErrorCode.UNSUPPORTED_VERSION
+        why = (
+            "a broker runs a release that cannot compare passwords"
+            if is_old
+            else "your user needs alter on the cluster"
+        )
     if only_compares:
         say(f"{counted(len(readable), 'password')} cannot be compared: {why}")
         return set()

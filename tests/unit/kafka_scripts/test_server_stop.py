@@ -49,7 +49,7 @@ def started(proc: Path, tmp_path: Path) -> Started:
     [
         (f"{PYTHON} {START} server.properties", "server.properties"),
         (f"{PYTHON} {START} a.properties --override broker.id=3", "a.properties"),
-        ("python3.12 -u -X dev -m raftkafka.cli.scripts.server_start /etc/a.properties", "/etc/a.properties"),
+        ("python3.12 -u -X dev -m raftkafka.kafka_scripts.server_start /etc/a.properties", "/etc/a.properties"),
         ("python -m raftkafka.kafka_scripts.server_start /etc/a.properties", "/etc/a.properties"),
         ("python /usr/local/bin/rk broker server.properties", "server.properties"),
         ("python -m raftkafka.cli.main broker server.properties", "server.properties"),

@@ -41,13 +41,6 @@ def test_a_request_must_name_its_own_response(base):
         declare(base, COMPLETE)
 
 
-def test_a_forwarded_api_of_our_own_says_what_an_older_controller_cannot_do():
-    facts = replace(FACTS, served_by=ServedBy.CONTROLLER)
-    with pytest.raises(InvariantViolationError, match="needs an `ability`"):
-        declare(api.Request["UnheardResponse"], {**COMPLETE, "facts": facts})
-    declare(api.Request["UnheardResponse"], {**COMPLETE, "facts": replace(facts, ability="hear")})
-
-
 def test_a_request_that_is_no_value_class_is_not_listed(monkeypatch):
     module = SimpleNamespace(UnheardResponse=new_class("UnheardResponse", (api.Response,)))
     monkeypatch.setattr(api, "import_module", lambda name: module)

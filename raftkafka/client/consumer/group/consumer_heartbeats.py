@@ -117,9 +117,7 @@ class ConsumerHeartbeats(Heartbeats):
             response = await self._coordinator.ask(request, lambda answer: answer.error_code)
         except RaftKafkaError as error:
             _log.debug("group %s: a heartbeat failed: %s", self._settings.group_id, error)
-            if isinstance(error, ApiError) and error.code is ErrorCode.UNSUPPORTED_VERSION:
-                self._membership.fail(ApiError(error.code, "this broker is too old for group_protocol='consumer'"))
-            elif isinstance(error, ApiError) and not error.code.retriable:
+            if isinstance(error, ApiError) and not error.code.retriable:
                 self._membership.fail(error)
             return False
         if sent_as != self._membership.identity:

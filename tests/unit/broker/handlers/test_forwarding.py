@@ -116,15 +116,10 @@ def test_patience_has_limits():
 
 
 @pytest.mark.parametrize(
-    ("kind", "purpose", "lack"),
-    [
-        (ListBackups, "backups", "has no backups"),
-        (SaveBackup, "backup state", "cannot save a restore point on request"),
-        (DescribeLinks, "link states", "has no links"),
-        (DescribeUpkeep, "plans", "cannot balance, drain or remove brokers"),
-    ],
+    ("kind", "purpose"),
+    [(ListBackups, "backups"), (SaveBackup, "backup state"), (DescribeLinks, "link states"), (DescribeUpkeep, "plans")],
 )
-async def test_the_default_route_takes_its_connection_and_its_message_from_the_facts(kind, purpose, lack):
+async def test_the_default_route_takes_its_connection_from_the_facts_and_names_an_api_that_is_lacking(kind, purpose):
     context = RequestContext(listener="PLAINTEXT", client_address="192.0.2.1:1")
 
     async def ask(request, **how):
@@ -133,4 +128,4 @@ async def test_the_default_route_takes_its_connection_and_its_message_from_the_f
 
     route = forwarding.default_route(SimpleNamespace(channel=SimpleNamespace(ask=ask)), kind)
     response = await route(context, kind())
-    assert response.error_message == f"The controller runs a release that {lack}. Upgrade it first."
+    assert response.error_message == f"The controller runs a release that lacks {kind.__name__}. Upgrade it first."

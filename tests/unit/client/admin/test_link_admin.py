@@ -88,10 +88,3 @@ async def test_arguments_that_cannot_be_sent(cluster):
             await admin.promote_link("old", quiet_ms=-1)
         with pytest.raises(ValueError, match="settings or the name"):
             await admin.check_link()
-
-
-async def test_a_broker_of_an_earlier_release_is_named_as_the_cause(cluster):
-    answering(cluster, DescribeLinks, ApiError(ErrorCode.UNSUPPORTED_VERSION, "API 10015 is not supported here"))
-    async with admin_of(cluster) as admin:
-        with pytest.raises(ApiError, match=r"cannot follow another cluster\. Upgrade it first"):
-            await admin.describe_links()

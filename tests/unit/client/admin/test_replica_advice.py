@@ -106,7 +106,7 @@ def test_an_empty_working_log_is_neither_copied_nor_elected():
     assert "elect" not in text
 
 
-def test_a_broker_of_an_earlier_release_names_no_folder():
+def test_a_replica_that_names_no_folder_is_no_source():
     text = report(others=[replica(2, path="", end_offset=4)])
     assert sources(text) == []
     assert "Offsets 4 to 8 are lost" in text

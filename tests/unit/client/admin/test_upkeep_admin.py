@@ -106,12 +106,3 @@ async def test_arguments_that_cannot_be_sent(cluster):
             await admin.drain_brokers([1 << 31])
         with pytest.raises(ValueError, match="throttled_rate"):
             await admin.balance_cluster(throttled_rate=-1)
-
-
-async def test_a_broker_of_an_earlier_release_is_named_as_the_cause(cluster):
-    unknown = ApiError(ErrorCode.UNSUPPORTED_VERSION, "version 0 of API 10006 is not supported here")
-    cluster.script = lambda node, request: unknown if isinstance(request, AlterUpkeep) else NotImplemented
-    async with admin_of(cluster) as admin:
-        with pytest.raises(ApiError, match="Upgrade it first") as refused:
-            await admin.balance_cluster()
-    assert refused.value.code is ErrorCode.UNSUPPORTED_VERSION

@@ -25,6 +25,7 @@ from raftkafka.model.api.committed_offsets import (
     OffsetFetchTopic,
     OffsetFetchTopicResponse,
 )
+from raftkafka.model.api.consumer_groups import ConsumerGroupDescribe
 from raftkafka.model.api.group_members import (
     Heartbeat,
     HeartbeatResponse,
@@ -51,6 +52,7 @@ from raftkafka.model.api.groups import (
     ListGroups,
     ListGroupsResponse,
 )
+from raftkafka.model.api.member_software import DescribeMemberSoftware, DescribeMemberSoftwareResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.record.build import encode_values
 
@@ -128,6 +130,8 @@ class FakeCoordinator:
             OffsetFetch: self.fetch,
             OffsetDelete: self.forget,
             DescribeGroups: self.describe,
+            ConsumerGroupDescribe: lambda asked, code: asked.refusal(code or ErrorCode.GROUP_ID_NOT_FOUND),
+            DescribeMemberSoftware: lambda _, code: DescribeMemberSoftwareResponse(error_code=code),
             DeleteGroups: self.delete,
         }.get(type(request))
         if handle is None:
