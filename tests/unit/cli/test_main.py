@@ -249,6 +249,7 @@ def test_client_commands_never_load_what_only_a_broker_needs() -> None:
         "prometheus_client",
         "rich",
         "aiofiles",
+        "bs4",
         "pydantic",
         "starlette",
         "uvicorn",
