@@ -15,7 +15,6 @@ from pathlib import Path
 from typing import Final
 
 import raftkafka
-from tests.compatibility.previous.selection import Selection, has_tests, usable_in
 from tests.support.paths import ROOT
 from tests.support.plugins.home import without_profiles
 from tests.support.release import PREVIOUS_RELEASE, check_out
@@ -34,19 +33,12 @@ PLUGIN: Final = "previous_outcomes"
 
 
 def make_tree(tree: Path) -> dict[str, list[str]]:
-    """Create the directory, and return the files that have a selected test, for each area."""
+    """Create the directory, and return the test files of each area."""
     check_out(PREVIOUS_RELEASE, tree)
     old_version = _version_in(tree)
     assert old_version != raftkafka.__version__, (
         f"only the version tells the packages apart, and both are {old_version}"
     )
-
-    selection = Selection(tree, usable_in(tree))
-    files = candidates(tree)
-    # A file may import from another, so all are read before one is written.
-    texts = {file: selection.text_of(file) for each in files.values() for file in each}
-    for file, text in texts.items():
-        file.write_text(text, encoding="utf-8")
 
     shutil.copy(tree / "pyproject.toml", tree / PYTEST_SETTINGS)
     # A pytest that an old test starts takes the nearest settings, and needs the old markers too.
@@ -58,9 +50,7 @@ def make_tree(tree: Path) -> dict[str, list[str]]:
         subprocess.run(["git", *arguments], cwd=tree, check=True)
     for name in FETCHED:
         (tree / name).symlink_to(ROOT / name)
-    return {
-        area: [str(file.relative_to(tree)) for file in each if has_tests(texts[file])] for area, each in files.items()
-    }
+    return {area: [str(file.relative_to(tree)) for file in each] for area, each in candidates(tree).items()}
 
 
 def environment_of(tree: Path) -> dict[str, str]:
