@@ -6,7 +6,7 @@ provide something: the value of such a fact starts with `required`.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -29,8 +29,18 @@ class Difference:
     added: Facts
 
     @property
-    def breaks(self) -> bool:
-        return bool(self.removed or self.changed or self.required)
+    def broken(self) -> set[str]:
+        """The names of the facts that break users."""
+        return {*self.removed, *self.changed, *self.required}
+
+
+def collected(found: Iterable[tuple[str, str]]) -> dict[str, str]:
+    """The facts that a reader yields. It may repeat one, but only with the same value."""
+    facts: dict[str, str] = {}
+    for name, text in found:
+        value = " ".join(text.split())
+        assert facts.setdefault(name, value) == value, f"{name!r}: {facts[name]!r} and {value!r}"
+    return facts
 
 
 def difference(frozen: Facts, present: Facts) -> Difference:

@@ -9,7 +9,7 @@ from typing import Final
 
 from tests.compatibility import facts, shown
 from tests.compatibility.facts import Facts
-from tests.compatibility.readers import answers, commands, http, metrics, package, programs, settings
+from tests.compatibility.readers import answers, programs
 from tests.support.paths import ROOT
 
 _FOLDER: Final = Path(__file__).parent / "lists"
@@ -38,10 +38,7 @@ class FrozenList:
 
     def present(self) -> dict[str, str]:
         """The facts of the present code."""
-        found: dict[str, str] = {}
-        for name, text in self.read():
-            value = " ".join(text.split())
-            assert found.setdefault(name, value) == value, f"{self.name}: {name!r}: {found[name]!r} and {value!r}"
+        found = facts.collected(self.read())
         for name, value in facts.read(self.path).items():
             if name not in found and self.still_holds(name):
                 found[name] = value
@@ -77,52 +74,10 @@ LISTS: Final = (
         promised=shown.imports,
     ),
     FrozenList(
-        name="rk",
-        head="rk: commands, arguments, options",
-        effect="scripts that call rk fail with exit code 2, or behave differently",
-        read=commands.of_rk,
-    ),
-    FrozenList(
-        name="kafka-scripts",
-        head="Kafka's scripts and their options",
-        effect="scripts written for Kafka fail with exit code 1, or behave differently",
-        read=commands.of_scripts,
-    ),
-    FrozenList(
         name="answers",
         head="Exit codes of commands, and the documents that --json prints",
         effect="scripts miss a field, or take a failure for a success",
         read=answers.facts,
-    ),
-    FrozenList(
-        name="http",
-        head="HTTP routes: parameters, bodies, answers",
-        effect="HTTP clients are refused, or miss a field of the answer",
-        read=http.facts,
-    ),
-    FrozenList(
-        name="settings",
-        head="Keys of server.properties",
-        effect="a node does not start with its existing file, or behaves differently",
-        read=settings.keys_of_brokers,
-    ),
-    FrozenList(
-        name="topic-configs",
-        head="Configs of topics",
-        effect="existing topics behave differently, and scripts that set the config are refused",
-        read=settings.configs_of_topics,
-    ),
-    FrozenList(
-        name="metrics",
-        head="Metrics of a node",
-        effect="dashboards stay empty and alerts do not fire",
-        read=metrics.facts,
-    ),
-    FrozenList(
-        name="package",
-        head="The package: scripts, extras, the pytest plugin, required Python, environment variables",
-        effect="an installation fails, or lacks what it had before the upgrade",
-        read=package.facts,
     ),
 )
 

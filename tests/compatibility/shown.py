@@ -1,4 +1,4 @@
-"""Which facts of the Python API the user docs show. Only these are promised, and so only these are frozen."""
+"""Which facts the user docs show. Only these are promised."""
 
 from __future__ import annotations
 
@@ -25,6 +25,8 @@ _CODE: Final = re.compile(r"^ *```.*?^ *```|`[^`\n]+`", re.MULTILINE | re.DOTALL
 _OF_PYTHON: Final = re.compile(r"```python|raftkafka\.(client|tasks|testing)")
 _ATTRIBUTE: Final = re.compile(r"(?:\.|`|`await )(\w+)(?=[^\w.=-]|\.\w+\()")
 _WORD: Final = re.compile(r"\w+")
+_BUCKET: Final = re.compile(r'(\w+)_bucket{le="([^"]+)"}')
+_IF_NAMED: Final = ("extra", "fixture", "variable")
 _FACT: Final = re.compile(
     r"(?P<owner>\w+)(?:\.(?P<member>\w+))?(?:\(\**(?P<parameter>\w+).*| is a (?P<base>\w+)| compares)?"
 )
@@ -89,3 +91,16 @@ def imports(found: Facts, checkout: Path) -> set[str]:
         return name in names and (module in paths or f"{module}.{name}" in paths)
 
     return set(filter(is_shown, found))
+
+
+def metrics(found: Facts, checkout: Path) -> set[str]:
+    """The reference lists all metrics and labels. A bucket counts only if the docs of a checkout select it."""
+    selected = {f"{name} up to {end}" for name, end in _BUCKET.findall(code_in(checkout))}
+    return {name for name, value in found.items() if value != "bucket" or name in selected}
+
+
+def package(found: Facts, checkout: Path) -> set[str]:
+    """The facts of the package, except the extras, fixtures and variables that the docs of a checkout do not name."""
+    words = set(_WORD.findall(code_in(checkout)))
+    parts = {name: name.partition(" ") for name in found}
+    return {name for name, (kind, _, word) in parts.items() if kind not in _IF_NAMED or word in words}

@@ -1,6 +1,4 @@
-"""The present code keeps all that users of earlier versions rely on: names, arguments, defaults, fields, settings,
-metrics.
-"""
+"""The present code keeps all that users of earlier versions rely on: names, arguments, defaults and fields."""
 
 from __future__ import annotations
 

@@ -19,7 +19,6 @@ EDITED = {
     **dict.fromkeys(("InvalidSchemaError.code", "RegistryError.code"), "the docs show `code` only for other errors"),
     "Admin.delete_topics(names)": "it also takes described topics",
     "Consumer.__anext__": "its annotation names the coroutine, because it notes its caller before that runs",
-    "rk consume --isolation-level default": "it follows the output, so that no aborted record is printed unmarked",
 }
 """Facts that were edited by hand since that release, such as a wider type, each with its reason."""
 
@@ -31,6 +30,5 @@ def test_no_line_has_changed_or_gone_without_a_reason(tmp_path):
         listed = facts.read(tree / each.path.relative_to(ROOT))
         promised = {name: listed[name] for name in each.promised(listed, tree)}
         assert promised, f"the previous release has no list {each.name}"
-        found = facts.difference(promised, facts.read(each.path))
-        broken |= {*found.removed, *found.changed, *found.required}
+        broken |= facts.difference(promised, facts.read(each.path)).broken
     assert broken == set(EDITED)

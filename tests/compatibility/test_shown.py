@@ -1,4 +1,4 @@
-"""Which names of the Python API count as shown by the user docs."""
+"""Which facts count as shown by the user docs."""
 
 import pytest
 
@@ -9,6 +9,7 @@ pytestmark = pytest.mark.core
 PAGE = """
 `Copier` has `copy`, which takes `speed`, and is in no hurry. `help(Mover)` lists all methods.
 `raftkafka.files.read(path)` raises `CopyError`.
+`COPY_TO` names the target, and `copy_seconds_bucket{le="0.25"}` counts the quick copies.
 
 ```python
 from raftkafka.client import Copier
@@ -72,3 +73,18 @@ def test_a_signature_counts_if_a_program_that_follows_the_docs_depends_on_it(che
 )
 def test_an_import_counts_if_the_docs_show_its_module_and_its_name(checkout, statement, is_shown):
     assert bool(shown.imports({statement: "works"}, checkout)) is is_shown
+
+
+@pytest.mark.parametrize(
+    ("select", "name", "value", "is_shown"),
+    [
+        (shown.metrics, "lanes_total", "counter", True),
+        (shown.metrics, "copy_seconds up to 0.25", "bucket", True),
+        (shown.metrics, "copy_seconds up to 0.5", "bucket", False),
+        (shown.package, "script hurry", "installed", True),
+        (shown.package, "variable COPY_TO", "read", True),
+        (shown.package, "variable HOME", "read", False),
+    ],
+)
+def test_a_bucket_or_a_variable_counts_if_the_docs_name_it(checkout, select, name, value, is_shown):
+    assert bool(select({name: value}, checkout)) is is_shown

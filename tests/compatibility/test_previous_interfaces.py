@@ -1,0 +1,63 @@
+"""The code keeps the interfaces from which the previous release generates its help and its reference.
+
+They need no frozen list: each release's own reader takes the facts from its code.
+"""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.compatibility import facts, shown
+from tests.compatibility.readers import commands, http, metrics, package, settings
+from tests.support.release import PREVIOUS_RELEASE, check_out
+
+Reader = Callable[[], Iterator[tuple[str, str]]]
+
+READERS = (
+    commands.of_rk,
+    commands.of_scripts,
+    http.facts,
+    settings.keys_of_brokers,
+    settings.configs_of_topics,
+    metrics.facts,
+    package.facts,
+)
+PROMISED = {metrics.facts: shown.metrics, package.facts: shown.package}
+"""The manual refers to `--help` and to the OpenAPI document for all their facts. Settings files are stored data."""
+CHANGED = {
+    commands.of_rk: {
+        "rk consume --isolation-level default": "it follows the output, so that no aborted record is printed unmarked",
+    },
+}
+"""Facts that have changed or gone since that release, each with its reason. Empty it when `PREVIOUS_RELEASE` changes."""
+
+_PRINT_FACTS = """
+import json, pathlib, raftkafka
+from {module} import {function}
+assert pathlib.Path(raftkafka.__file__).is_relative_to(pathlib.Path.cwd()), "another release is imported"
+print(json.dumps(list({function}())))
+"""
+
+
+@pytest.fixture(scope="module")
+def previous(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    check_out(PREVIOUS_RELEASE, tree := tmp_path_factory.mktemp("previous") / "tree")
+    return tree
+
+
+@pytest.mark.parametrize("read", READERS, ids=lambda read: f"{read.__module__.rpartition('.')[2]}.{read.__name__}")
+def test_no_fact_has_changed_or_gone_without_a_reason(previous: Path, read: Reader) -> None:
+    program = _PRINT_FACTS.format(module=read.__module__, function=read.__name__)
+    old = facts.collected(json.loads(subprocess.check_output([sys.executable, "-c", program], cwd=previous)))
+    if read in PROMISED:
+        old = {name: old[name] for name in PROMISED[read](old, previous)}
+    assert old
+
+    found = facts.difference(old, facts.collected(read()))
+    assert found.broken == CHANGED.get(read, {}).keys(), found
