@@ -275,7 +275,7 @@ def remove(
     for text in sorted(map(sentence, left)):
         say(f"this entry stays, because only --prefixed removes it: {text}")
     if any(each.permission_type == AclPermission.ALLOW for each in left):
-        # Scripts for 0.3.0 withdraw such rights without --prefixed, and must not take them for withdrawn.
+        # A script must not take these rights for withdrawn.
         say("access is not withdrawn: repeat the command with --prefixed, or add --literal if that is intended")
         return FAILED
     return 0

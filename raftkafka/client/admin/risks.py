@@ -1,4 +1,4 @@
-"""Collects the facts for `metadata.risks`, with requests that nodes of earlier releases answer too. Layer 3."""
+"""Collects the facts for `metadata.risks`. Layer 3."""
 
 from __future__ import annotations
 

@@ -20,7 +20,7 @@ _NEEDED_RIGHT: Final = "your user may not change all that it covers"
 
 
 async def stored_prefixes(admin: Admin) -> Prefixes | None:
-    """None if the broker or the controller is too old to tell. Raises ApiError."""
+    """None if the broker or the controller runs release 0.6.0, which stores none. Raises ApiError."""
     try:
         found = await admin.sync_scopes()
     except ApiError as error:

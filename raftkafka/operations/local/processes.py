@@ -151,14 +151,10 @@ def readiness_at(host: str, http_port: int) -> str:
     from raftkafka.client.http_request import HttpLimits, HttpRequest, origin, send
 
     limits = HttpLimits(total_s=6.0, wait_s=2.0, response_bytes=64 << 10, first_bytes=1000)
-    # Release 0.2.0 has only the second path, with the meaning of the first.
-    for path in ("/health/serving", "/health/ready"):
-        try:
-            response = send(HttpRequest(url=origin("http", host, http_port) + path), limits)
-        except OSError as error:
-            return str(error)
-        if response.status != HTTPStatus.NOT_FOUND:
-            break
+    try:
+        response = send(HttpRequest(url=origin("http", host, http_port) + "/health/serving"), limits)
+    except OSError as error:
+        return str(error)
     if response.status == HTTPStatus.OK:
         return "ready"
     return response.body.decode("utf-8", "replace").strip()

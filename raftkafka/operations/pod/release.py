@@ -18,8 +18,6 @@ RAFT_PORT: Final = 9093
 
 _SIZE: Final = "size.json"
 """A file of its own, because the checksum that restarts the pods must not cover the number of replicas."""
-_GUARDED: Final = "guards-rollouts"
-"""A file of its own, because the pods of release 0.3.0 read the new ConfigMap and refuse unknown keys in the others."""
 _SETTINGS: Final = "server.properties"
 
 
@@ -73,11 +71,6 @@ class Release:
     @property
     def stateful_set_path(self) -> str:
         return f"/apis/apps/v1/namespaces/{self.namespace}/statefulsets/{self.name}"
-
-    @property
-    def guards_rollouts(self) -> bool:
-        """Whether the pods of this chart wait for their turn before they stop."""
-        return (self.directory / _GUARDED).exists()
 
     @property
     def stop_mark(self) -> Path:

@@ -7,17 +7,13 @@ from __future__ import annotations
 
 import base64
 import json
-import time
 from collections.abc import Mapping
 from typing import Any, Final
 
 from raftkafka.model.errors import RaftKafkaError
-from raftkafka.model.risks import Assessment
 from raftkafka.operations.pod.kubernetes_api import KubernetesError, call, read_object
-from raftkafka.operations.pod.leaving import BRIEF_HOLD_S, POLL_S, Rk, members, shrink_to
-from raftkafka.operations.pod.peers import login_file
+from raftkafka.operations.pod.leaving import Rk, shrink_to
 from raftkafka.operations.pod.release import Release
-from raftkafka.operations.pod.restarting import Unanswered, ask_for_risks, explained, lacks_controller
 from raftkafka.terminal.output import say
 
 _ATTEMPTS: Final = 5
@@ -40,8 +36,6 @@ def prepare_upgrade(release: Release, replicas: int, environment: Mapping[str, s
                 f"no node was removed, because the upgrade would fail: {error}; first upgrade without lowering replicas"
             ) from error
         say(f"the StatefulSet is not checked: {error}")
-    if not release.guards_rollouts:
-        _wait_for_spare_nodes(release, replicas)
     return shrink_to(release, replicas, rk, installed=installed)
 
 
@@ -78,34 +72,3 @@ def _rehearse(release: Release, found: Any, environment: Mapping[str, str]) -> N
 def _is_applied_by_helm(found: Any) -> bool:
     managers = found["metadata"].get("managedFields", [])
     return any(each.get("manager") == "helm" and each["operation"] == "Apply" for each in managers)
-
-
-def _wait_for_spare_nodes(release: Release, replicas: int) -> None:
-    """The pods of release 0.3.0 stop as soon as a rollout reaches them, so the hook asks in their place."""
-    try:
-        contact, registered = members(release, set(release.founders))
-    except (RaftKafkaError, OSError):
-        return  # `shrink_to` reports an unreachable cluster
-    deadline = time.monotonic() + BRIEF_HOLD_S
-    first = min(replicas - 1, max(registered))
-    while reason := why_not_roll(ask_for_risks(login_file(release, contact)), first):
-        if time.monotonic() >= deadline:
-            raise RaftKafkaError(
-                f"nothing was changed, because the installed pods would restart without waiting. {reason} "
-                "To accept the interruption, upgrade with --no-hooks and the same replicas."
-            )
-        time.sleep(POLL_S)
-
-
-def why_not_roll(answer: Assessment | Unanswered, first: int) -> str:
-    """Empty if Kubernetes' own order is safe. It begins with the pod `first`, and waits for each pod that it has passed."""
-    if isinstance(answer, Unanswered):
-        return answer.reason if answer.has_controller else ""
-    if lacks_controller(answer):
-        return ""
-    return explained(
-        risk
-        for node_id in range(first + 1)
-        for risk in answer.if_stops(node_id)
-        if not risk.lasting and min(risk.waits_for, default=node_id) <= node_id
-    )

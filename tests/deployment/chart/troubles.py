@@ -7,14 +7,11 @@ from typing import Final
 
 import pytest
 
-from tests.deployment.chart.charts import CHART, RELEASE, run
+from tests.deployment.chart.charts import RELEASE, run
 from tests.deployment.chart.control_plane import PATIENCE_S
 from tests.deployment.chart.installation import Installation
 from tests.deployment.chart.load import Load
-from tests.support.paths import ROOT
 from tests.support.waiting import wait_until
-
-_RELEASE_0_3_0: Final = "aa6e1b92"
 
 
 def pod_down(it: Installation) -> None:
@@ -83,29 +80,6 @@ def by_hand(it: Installation) -> None:
     it.finish()
 
 
-def from_0_3_0(it: Installation) -> None:
-    """The chart of release 0.3.0 is upgraded in place, but not while a pod is away. All pods run today's image."""
-    directory, own = it.kubelet.directory, ("--namespace", it.namespace)
-    git = ("git", "-c", f"safe.directory={ROOT}", "-C", str(ROOT))
-    run(*git, "archive", "--prefix=raftkafka/", f"--output={directory}/old.tgz", f"{_RELEASE_0_3_0}:deploy/chart")
-    run("helm", "install", RELEASE, f"{directory}/old.tgz", *own)
-    _begin(it, 3)
-    _take_away(it, 0)
-    before, upgrade = it.uids(), ("helm", "upgrade", RELEASE, str(CHART), "--reuse-values", *own)
-    with pytest.raises(AssertionError, match="pre-upgrade hooks failed"):
-        run(*upgrade)
-    assert "Start node 0" in it.hook_log(), it.hook_log()
-    assert not any(each.deleted.is_set() for each in it.pods())
-    it.done("refused while pod 0 is away")
-
-    it.kubelet.unscheduled.clear()
-    it.wait(3)
-    run(*upgrade)
-    it.wait(3, without=before)
-    it.done("upgraded")
-    it.finish()
-
-
 def cached_names(it: Installation) -> None:
     """While names lag by 30 seconds, a rollout stops a pod only when the names of the others lead to them."""
     it.helm("install", {})
@@ -139,4 +113,4 @@ def _image(it: Installation, ordinal: int) -> str:
     return pod["spec"]["containers"][0]["image"] if pod else ""
 
 
-TROUBLES: Final = (pod_down, by_hand, from_0_3_0, cached_names)
+TROUBLES: Final = (pod_down, by_hand, cached_names)

@@ -28,7 +28,6 @@ def with_remedy(error: BaseException, topic: str) -> BaseException:
         return error
     if "max_request_size" in error.message:
         return ApiError(error.code, f"{error.message}; raise max.request.size in the file of --command-config")
-    # A broker of an earlier release may not tell the size.
     refused = _REFUSED_BATCH.search(error.message)
     enough = (int(refused[1]) // _MIB + 1) * _MIB if refused else "BYTES"
     command = shell_command("rk config set", f"max.message.bytes={enough}", topic=topic)

@@ -140,7 +140,7 @@ def delete(name: str, permanent: bool, json: bool, **where: Any) -> None:
     version = None if version == "all" else version
     what = f"version {version} of subject {subject}" if version else f"subject {subject} with all its versions"
     loss = f"{what}; its records {'may become unreadable' if permanent else 'can still be decoded'}"
-    # Earlier releases ask before a permanent deletion wherever stderr goes.
+    # A permanent deletion cannot be undone, so it asks wherever stderr goes.
     confirm_deletion([loss], where["bootstrap_server"], where["timeout_ms"], even_unseen=permanent)
 
     async def work(call: Call) -> Any:

@@ -139,7 +139,6 @@ def test_the_hook_passes_before_the_first_installation(tmp_path):
 def test_the_hook_removes_the_surplus_nodes_with_rk(release, monkeypatch):
     removed = []
     monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)
-    monkeypatch.setattr("raftkafka.operations.pod.upgrading._wait_for_spare_nodes", lambda *_: None)
     monkeypatch.setattr("raftkafka.operations.pod.peers.login_file", lambda *_: "login.properties")
     monkeypatch.setattr(leaving, "members", lambda *_: (0, {0, 1, 2, 3, 4}))
     monkeypatch.setattr(

@@ -16,7 +16,6 @@ from raftkafka.operations.pod.release import Release
 from raftkafka.operations.pod.replacing import stuck_pods
 from raftkafka.operations.pod.restarting import Unanswered, hold, is_rolled
 from raftkafka.operations.pod.stateful_set import PodState, Rollout
-from raftkafka.operations.pod.upgrading import why_not_roll
 
 OLD = PodState(uid="old", is_ready=True, is_outdated=True)
 NEW = PodState(uid="new", is_ready=True, is_outdated=False)
@@ -160,11 +159,6 @@ def test_pods_that_are_held_back_or_surplus_are_not_outdated(release, monkeypatc
     monkeypatch.setattr(stateful_set, "read_object", lambda path, _: pod if "/pods/" in path else found)
     states = stateful_set.StatefulSet(release, {}).rollout().pods
     assert [ordinal for ordinal, each in states.items() if each.is_outdated] == outdated
-
-
-@pytest.mark.parametrize(("down", "refused"), [([], False), ([0], True), ([1], True), ([2], False), ([0, 1], False)])
-def test_pods_that_do_not_wait_are_rolled_only_if_the_order_is_safe(down, refused):
-    assert bool(why_not_roll(cluster(down=down), 2)) == refused
 
 
 async def test_a_new_pod_believes_the_name_server_and_not_its_hosts_file(monkeypatch):
