@@ -106,7 +106,7 @@ class OpenLogDir:
     # The saved state
 
     async def begin_state_file(self) -> None:
-        """Move to the checksummed state, once the feature level allows it. On a full disk, a later call does."""
+        """Move from the text files to the checksummed state. On a full disk, a later call does."""
         with suppress(DiskFullError):
             async with self.checkpointer.at_rest(), self.writing:
                 if self.directory.state_file is None and self.is_there():

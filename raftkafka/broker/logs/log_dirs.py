@@ -35,7 +35,6 @@ from raftkafka.model.errors import (
     StorageError,
     UnfitSettingsError,
 )
-from raftkafka.model.features import LOG_STATE, WRITE_JOURNAL
 from raftkafka.model.ids import BrokerEpoch, DirectoryId, TopicIdPartition
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
@@ -66,7 +65,6 @@ class LogDirs:
         isr_may_change: Callable[[Partition], None],
         went_offline: Callable[[], None],
         on_all_failed: Callable[[StorageError], None],
-        feature_level: Callable[[], int],
     ) -> None:
         """Lock and identify every directory.
 
@@ -82,7 +80,8 @@ class LogDirs:
         self._isr_may_change = isr_may_change
         self._went_offline = went_offline
         self._on_all_failed = on_all_failed
-        self._feature_level = feature_level
+        self._is_in_use = False
+        """Whether the node has begun to serve. Until then, the release that wrote the directories can still open them."""
         self._journaled_max = journaled_logs_max(disk, len(settings.log_dirs))
         self._table = DirectoryTable()
         self._dirs = self._table.dirs
@@ -109,7 +108,7 @@ class LogDirs:
             disk=disk,
             clock=clock,
             now=now,
-            follow_feature_level=self._follow_feature_level,
+            begin_state_file=self._begin_state_file,
             new_partition=self._new_partition,
         )
         self._remover = LogRemover(self._table, history=self.history, node_id=settings.node_id, new_id=new_id)
@@ -170,14 +169,11 @@ class LogDirs:
 
     def _wants_journal(self) -> bool:
         log = self._settings.log
-        return (
-            log.flush_policy is FlushPolicy.GROUP
-            and min(log.journal_bytes, self._journaled_max) > 0
-            and self._feature_level() >= WRITE_JOURNAL
-        )
+        return log.flush_policy is FlushPolicy.GROUP and min(log.journal_bytes, self._journaled_max) > 0
 
     def image_is_current(self, image: Image) -> None:
         """Called once `image` includes the current registration."""
+        self._is_in_use = True
         self._opener.broker_epoch = image.brokers[self._settings.node_id].epoch
         self.found.report_missing(image)
 
@@ -214,6 +210,7 @@ class LogDirs:
 
     async def open(self, key: TopicIdPartition, topic: Topic) -> Partition:
         """The replica of a partition, with its log open. See `LogOpener.open`."""
+        self._is_in_use = True
         if not self.holds(key):
             await self._remover.delete_predecessor(key, topic.name)
         return await self._opener.open(key, topic)
@@ -255,14 +252,14 @@ class LogDirs:
             has_registry=settings.schema_registry_listener is not None,
         )
 
-    async def _follow_feature_level(self, opened: OpenLogDir) -> None:
-        if opened.directory.state_file is None and self._feature_level() >= LOG_STATE:
+    async def _begin_state_file(self, opened: OpenLogDir) -> None:
+        if self._is_in_use and opened.directory.state_file is None:
             await opened.begin_state_file()
 
     # Maintenance
 
     async def checkpoint_watermarks(self) -> None:
-        await self._table.in_each(self._follow_feature_level)
+        await self._table.in_each(self._begin_state_file)
         await self._table.in_each(OpenLogDir.save)
 
     async def checkpoint_recovery_points(self) -> None:
@@ -366,7 +363,7 @@ class LogDirs:
         """Sync and close everything; a directory where that worked is marked as cleanly closed."""
         self._table.is_closing = True
         try:
-            await self._table.in_each(self._follow_feature_level)
+            await self._table.in_each(self._begin_state_file)
             await self.history.save_all()
             await self.flush_all()
             await self._table.in_each(lambda opened: opened.close(broker_epoch))

@@ -47,10 +47,10 @@ class LogOpener:
         disk: Disk,
         clock: Clock,
         now: Callable[[], float],
-        follow_feature_level: Callable[[OpenLogDir], Awaitable[None]],
+        begin_state_file: Callable[[OpenLogDir], Awaitable[None]],
         new_partition: Callable[[OpenLogDir, Log], Partition],
     ) -> None:
-        """`follow_feature_level` moves a directory to the formats that the cluster allows, before a log is opened in it."""
+        """`begin_state_file` gives a new or old directory its state file, before a log is opened in it."""
         self._table = table
         self._history = history
         self._live = live
@@ -58,7 +58,7 @@ class LogOpener:
         self._disk = disk
         self._clock = clock
         self._now = now
-        self._follow_feature_level = follow_feature_level
+        self._begin_state_file = begin_state_file
         self._new_partition = new_partition
         self._open_segments = OpenSegments(live.file.log.open_segments_max)
         self._last_config: tuple[LogSettings, Mapping[str, str], LogConfig] | None = None
@@ -98,7 +98,7 @@ class LogOpener:
         """Recover the log that was found at the start, or create an empty one."""
         directory = opened.directory
         name = (topic.name, int(key.partition))
-        await self._follow_feature_level(opened)
+        await self._begin_state_file(opened)
         existed = key in opened.found
         if existed:
             if directory.state.logs.get(name, LogState()).doubt == WITHOUT_JOURNAL:

@@ -73,7 +73,7 @@ def _move(
         if log.durable_end is not None:
             log = log._replace(durable_end=max(log.durable_end, left.ends.get(key, Offset(0))))
     if old.state_file is not None and new.state_file is None:
-        target.begin_state_file_now()  # a new directory, which has not heard of the feature level yet
+        target.begin_state_file_now()  # a new directory, in which no log has been opened yet
     if not old.was_clean:
         new.clean_epoch = None  # its own clean stop says nothing of this log
     # The new directory's journal may have entries from an earlier stay of the partition.

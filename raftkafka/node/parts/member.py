@@ -55,7 +55,6 @@ def build_member(
         isr_may_change=lambda partition: replication().isr.consider(partition),  # noqa: PLW0108
         went_offline=lambda: registration.report_soon(),  # noqa: PLW0108
         on_all_failed=given.on_fatal,
-        feature_level=lambda: store.image.feature_level,
     )
     given.hangs.links = log_dirs.links
     sources = KafkaSources(settings.cluster_secret)

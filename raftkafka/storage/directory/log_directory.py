@@ -148,7 +148,7 @@ class LogDirectory:
 
     @property
     def state_file(self) -> StateFile | None:
-        """None until the directory has been used at feature level 14."""
+        """None until `begin_state_file`."""
         return self.state if isinstance(self.state, StateFile) else None
 
     def begin_state_file(self, journal: ExpectedJournal | None) -> None:

@@ -1,7 +1,7 @@
-"""Keeps the state of a log directory below feature level 14: in `meta.properties`, the inventory and four checkpoints.
+"""Keeps the state of a log directory that has no state file yet: in `meta.properties`, the inventory and four checkpoints.
 
-Layer 2. Earlier releases read and write these files, so a cluster can go back to them. They have no checksums. The
-methods are those of `StateFile`.
+Layer 2. That is a new directory, one from below feature level 14, or one whose disk is too full for the state file. These
+files have no checksums. The methods are those of `StateFile`.
 """
 
 from __future__ import annotations

@@ -14,7 +14,6 @@ from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.errors import ApiError, ErrorCode, StorageError
-from raftkafka.model.features import LOG_STATE
 from raftkafka.model.ids import BrokerEpoch, LeaderEpoch, NodeId, Offset, TopicId, TopicIdPartition
 from raftkafka.ports.probe import NullProbe
 from raftkafka.record.build import encode_records
@@ -48,7 +47,6 @@ class Broker:
             isr_may_change=lambda _: None,
             went_offline=lambda: None,
             on_all_failed=lambda _: None,
-            feature_level=lambda: LOG_STATE,
         )
         [self.directory] = self.logs._dirs
         disk.is_checkpointing = self.directory.checkpointer._turn.locked

@@ -52,6 +52,7 @@ from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode, StorageError
+from raftkafka.model.features import SUPPORTED
 from raftkafka.model.ids import (
     NO_EPOCH,
     NO_NODE,
@@ -71,7 +72,7 @@ from raftkafka.ports.disk import Bytes, File, RunRead, Stretch
 from raftkafka.ports.peer import PeerUnavailableError
 from raftkafka.ports.probe import NullProbe
 from raftkafka.record.build import encode_values
-from raftkafka.settings.values import FlushPolicy, Settings
+from raftkafka.settings.values import FlushPolicy, LogSettings, Settings
 from raftkafka.storage.read.runs import verified
 from raftkafka.wire.native import envelope
 from tests.support.simulated.sync_then import SyncsThen
@@ -326,7 +327,6 @@ class World:
             isr_may_change=self.isr_news.append,
             went_offline=self.offline_news.set,
             on_all_failed=self.all_failed.append,
-            feature_level=lambda: self.store.image.feature_level,
         )
 
     last_producer_id = 5_000
@@ -397,7 +397,7 @@ class World:
 
     def start_brokers(self, *nodes: int) -> None:
         if not self.store.image.cluster_id:
-            self.commit(InitializeCluster(cluster_id="cluster", feature_level=1))
+            self.commit(InitializeCluster(cluster_id="cluster", feature_level=SUPPORTED.highest))
             # As if node 1 had been the controller for a while, so it need not record taking office again.
             self.commit(TakeOffice(node_id=NodeId(1), epoch=100))
         for node in nodes:
@@ -532,7 +532,8 @@ class World:
 
 @pytest.fixture
 def settings(tmp_path: Path) -> Settings:
-    return Settings(log_dirs=(tmp_path,))
+    """Without a write journal, so that a test can hold the syncs of segments."""
+    return Settings(log_dirs=(tmp_path,), log=LogSettings(journal_bytes=0))
 
 
 @pytest.fixture

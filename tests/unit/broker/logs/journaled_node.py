@@ -11,7 +11,6 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.broker.configs.live_settings import LiveSettings
-from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.compiled import COMPILED
 from raftkafka.metadata.image import PartitionState, Topic
@@ -23,6 +22,7 @@ from raftkafka.record.build import encode_values
 from raftkafka.settings.values import Settings
 from raftkafka.storage.journal.layout import JOURNAL_FILE, decode_head, live_commits
 from raftkafka.storage.segment.segment import file_name
+from tests.support.old_log_dirs import LogDirsAtLevel
 from tests.support.simulated.memory_disk import MemoryDisk
 
 JOURNAL = f"/data/{JOURNAL_FILE}"
@@ -110,7 +110,7 @@ class Node:
 
     def start(self):
         COMPILED.set(False)  # C leaves out the calls for which no request waits
-        self.logs = LogDirs(
+        self.logs = LogDirsAtLevel(
             live=LiveSettings(self._settings, MetadataStore()),
             disk=self.disk,
             clock=SimpleNamespace(now_ms=lambda: 1_000),
@@ -120,7 +120,7 @@ class Node:
             isr_may_change=lambda partition: None,
             went_offline=lambda: None,
             on_all_failed=self.failures.append,
-            feature_level=lambda: self.level,
+            level=lambda: self.level,
         )
         [self.directory] = self.logs._dirs
         self.journal, self.writer = self.directory.journal, self.directory.writer

@@ -7,13 +7,13 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from raftkafka.broker.configs.live_settings import LiveSettings
-from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.image import Image, PartitionState, Topic
 from raftkafka.model.features import LOG_STATE
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.ports.probe import NullProbe
 from raftkafka.settings.values import Settings
+from tests.support.old_log_dirs import LogDirsAtLevel
 from tests.support.partitions.logs import Logs
 
 LOGS = Logs()
@@ -45,7 +45,7 @@ class Restarted:
         if self.logs is not None:
             self.logs.drop()
         self.logs, settings = None, Settings(log_dirs=tuple(map(Path, paths or ["/a"])))
-        self.logs = LogDirs(
+        self.logs = LogDirsAtLevel(
             live=LiveSettings(settings, MetadataStore()),
             disk=self.disk,
             clock=SimpleNamespace(now_ms=lambda: 1_000),
@@ -55,7 +55,7 @@ class Restarted:
             isr_may_change=lambda _: None,
             went_offline=lambda: None,
             on_all_failed=lambda _: None,
-            feature_level=lambda: self.level,
+            level=lambda: self.level,
         )
         return self.logs.found
 

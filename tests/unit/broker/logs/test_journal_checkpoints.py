@@ -11,7 +11,7 @@ from raftkafka.broker.logs import flusher, journal_checkpointer
 from raftkafka.broker.logs.journal_checkpointer import RETRY_S
 from raftkafka.broker.logs.late_sync import AFTER_JOURNAL_S, AFTER_SEGMENTS_S
 from raftkafka.model.errors import FileError, StorageError, SyncFailedError
-from raftkafka.model.features import LOG_STATE, WRITE_JOURNAL
+from raftkafka.model.features import LOG_STATE
 from raftkafka.storage.directory.state_format import STATE_FILES, read_state
 from raftkafka.storage.journal.layout import EXPECTED_FILE, decode_expected
 from tests.unit.broker.logs.journaled_node import (
@@ -278,16 +278,6 @@ async def test_a_sync_that_is_requested_while_a_log_leaves_is_dropped(monkeypatc
 
 
 # The beginning and the end
-
-
-async def test_no_journal_begins_while_an_older_release_could_take_over():
-    node = Node(WRITE_JOURNAL - 1)
-    node.start()
-    await node.produce(a := await node.open("a"))
-    assert (acknowledged(a), node.journal_files()) == ([1], [])
-    node.level = WRITE_JOURNAL
-    await node.produce(a)
-    assert node.journal_files() == ["write-journal"]
 
 
 async def test_a_journal_that_finds_no_space_is_a_problem_and_is_tried_again_after_a_pause():

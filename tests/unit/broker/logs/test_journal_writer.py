@@ -11,9 +11,9 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.broker.logs.journal_writer import journaled_logs_max
-from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.partitions.fitness import is_damaged
 from raftkafka.model.errors import ErrorCode
+from raftkafka.settings.values import LogSettings
 from raftkafka.storage.directory.state_format import STATE_FILES
 from raftkafka.storage.journal.layout import JOURNAL_FILE
 from raftkafka.storage.journal.ring import SYNCS_AT_ONCE
@@ -22,11 +22,10 @@ from tests.unit.broker.logs.produced import codes, segment_of
 
 
 @pytest.fixture
-async def world(make_world, tmp_path, settings, monkeypatch, has_state_file):
-    monkeypatch.setattr(LogDirs, "_wants_journal", lambda _: True)
+async def world(make_world, tmp_path, settings, has_state_file):
     world = make_world()
     world.logs.release()
-    world.settings = replace(settings, log_dirs=(tmp_path / "a", tmp_path / "b"))
+    world.settings = replace(settings, log_dirs=(tmp_path / "a", tmp_path / "b"), log=LogSettings())
     world.logs = world.open_log_dirs()
     world.reconciler = world.make_reconciler()
     world.start_brokers(1)

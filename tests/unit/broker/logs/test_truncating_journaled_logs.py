@@ -8,7 +8,7 @@ from raftkafka.storage.epoch_file import EPOCHS_FILE
 from tests.unit.broker.logs.restarted import journaled, key, topic
 
 
-@pytest.mark.parametrize("level", [WRITE_JOURNAL, LOG_STATE])
+@pytest.mark.parametrize("level", [LOG_STATE - 1, LOG_STATE])
 @pytest.mark.parametrize("truncate", ["truncate_to", "truncate_fully_and_start_at"])
 async def test_a_replay_does_not_bring_back_truncated_records(truncate, level):
     node, log = await journaled(level)
