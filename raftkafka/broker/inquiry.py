@@ -1,6 +1,6 @@
 """Asks other nodes questions that they may leave unanswered.
 
-Layer 3. Invariant: a node that is down, slow or too old raises nothing here. The caller decides what its silence means.
+Layer 3. Invariant: a node that is down or slow raises nothing here. The caller decides what its silence means.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Generic
 
 from raftkafka.model.api import Request, ResponseT_co
-from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.errors import ApiError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
 from raftkafka.ports.peer import Peers, PeerUnavailableError
@@ -22,11 +22,6 @@ class NoResponse:
 
     cause: PeerUnavailableError | ApiError | TimeoutError
 
-    @property
-    def is_too_old(self) -> bool:
-        """Whether the node runs a release that does not know the request."""
-        return isinstance(self.cause, ApiError) and self.cause.code is ErrorCode.UNSUPPORTED_VERSION
-
 
 @frozen
 class Answers(Generic[ResponseT_co]):
@@ -35,8 +30,6 @@ class Answers(Generic[ResponseT_co]):
     responses: dict[NodeId, ResponseT_co]
     silent: tuple[NodeId, ...]
     """The nodes that are unreachable or slow, or have refused the request."""
-    too_old: tuple[NodeId, ...]
-    """The nodes that do not know the request. They are not silent: a rolling upgrade must not look like a failure."""
 
 
 async def ask_nodes(
@@ -50,15 +43,12 @@ async def ask_nodes(
 
     responses: dict[NodeId, ResponseT_co] = {}
     silent: list[NodeId] = []
-    too_old: list[NodeId] = []
     for node_id, outcome in zip(asked, outcomes, strict=True):
-        if not isinstance(outcome, NoResponse):
-            responses[node_id] = outcome
-        elif outcome.is_too_old:
-            too_old.append(node_id)
-        else:
+        if isinstance(outcome, NoResponse):
             silent.append(node_id)
-    return Answers(responses=responses, silent=tuple(silent), too_old=tuple(too_old))
+        else:
+            responses[node_id] = outcome
+    return Answers(responses=responses, silent=tuple(silent))
 
 
 async def ask_node(

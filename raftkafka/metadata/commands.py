@@ -521,13 +521,8 @@ Command = (
 
 
 def level_of(command: Command | type[Command]) -> int:
-    """The lowest feature level that allows the command."""
-    if _empties_cleanup_policy(command):
-        return 4  # Older nodes refuse this value in `apply`, so their image would diverge.
+    """The lowest feature level that allows the command.
+
+    `apply` refuses the configs and quotas that it does not know, so a command with a new one needs a case here.
+    """
     return getattr(command, "since_level", 1)
-
-
-def _empties_cleanup_policy(command: object) -> bool:
-    if isinstance(command, ChangeKafkaNodes):
-        return any(map(_empties_cleanup_policy, command.effects))
-    return isinstance(command, (CreateTopic, AlterTopicConfigs)) and command.configs.get("cleanup.policy") == ""

@@ -40,18 +40,6 @@ class QuotaOf(NamedTuple):
     shares: QuotaEntity
 
 
-def keys_at(level: int) -> tuple[str, ...]:
-    """The quotas that every node of a cluster at this feature level knows."""
-    return tuple([key for key in KEYS if key != CONTROLLER_MUTATION_RATE or level >= DYNAMIC_LIMITS])
-
-
-def why_not_yet(key: str, level: int) -> str | None:
-    """Why a cluster at this feature level cannot have the known quota `key`, or None."""
-    if key in keys_at(level):
-        return None
-    return f"Quota {key} needs feature level {DYNAMIC_LIMITS}, and the cluster has {level}: run rk cluster upgrade."
-
-
 def why_not_entity(entity: QuotaEntity) -> str | None:
     """Why this entity cannot have a quota, or None."""
     if entity.user is NO_NAME and entity.client_id is NO_NAME:
@@ -83,8 +71,10 @@ def alter(draft: Draft, _: RaftIndex, command: AlterClientQuotas) -> ErrorCode:
     for key, value in command.quotas.items():
         if value is None:
             after.pop(key, None)
-        elif why_not_value(key, value) or why_not_yet(key, draft.feature_level):
+        elif why_not_value(key, value):
             return ErrorCode.INVALID_REQUEST
+        elif key == CONTROLLER_MUTATION_RATE and draft.feature_level < DYNAMIC_LIMITS:
+            return ErrorCode.INVALID_REQUEST  # as on the nodes that have applied this entry first
         else:
             after[key] = value
     if not before and after and len(draft.client_quotas) >= ENTITIES_MAX:

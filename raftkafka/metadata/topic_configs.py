@@ -1,8 +1,7 @@
 """Checks the configs of a topic, and spells them for storage. `settings/topics/` declares them.
 
 Layer 1, pure. Unknown keys are refused rather than silently ignored.
-Invariant: commands hold configs as `spelled` writes them, so that nodes of earlier releases, which know neither other
-spellings nor the keys of `WITHOUT_EFFECT`, apply the same ones.
+Invariant: commands hold configs as `spelled` writes them, so that readers of the image need to know only one spelling.
 """
 
 from __future__ import annotations
@@ -13,8 +12,6 @@ from typing import Final, TypeVar
 
 from raftkafka.model.api.configs import ConfigType
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import TIERING
-from raftkafka.model.tiers import TIERED_CONFIG
 from raftkafka.settings.topics import ALL_CONFIGS, TOPIC_CONFIGS, WITHOUT_EFFECT
 
 _PLUS: Final = re.compile(r"^\+(?=[0-9])")
@@ -27,26 +24,13 @@ def is_known(key: str) -> bool:
     return key in ALL_CONFIGS
 
 
-def spelled(configs: Mapping[str, Value], feature_level: int) -> dict[str, Value]:
+def spelled(configs: Mapping[str, Value]) -> dict[str, Value]:
     """Normalize configs for storage. Kafka also accepts `True`, and whitespace around a value or within a list."""
     return {
         key: value if value is None else _spelled(TOPIC_CONFIGS[key].kind, value)
         for key, value in configs.items()
-        if key not in WITHOUT_EFFECT and TOPIC_CONFIGS[key].since_level <= feature_level
+        if key not in WITHOUT_EFFECT
     }
-
-
-def why_not_yet(configs: Mapping[str, str | None], feature_level: int) -> str | None:
-    """Why these valid values need a higher feature level, or None."""
-    for key, value in configs.items():
-        config = TOPIC_CONFIGS.get(key)
-        if config is None or value is None or config.since_level <= feature_level:
-            continue
-        # The other keys of tiering have no effect without this one, so any value of theirs is accepted.
-        if _spelled(config.kind, value) != config.default and (key == TIERED_CONFIG or config.since_level != TIERING):
-            needs = f"{key}={value} needs feature level {config.since_level}, and the cluster has {feature_level}"
-            return f"{needs}: run rk cluster upgrade."
-    return None
 
 
 def _spelled(kind: ConfigType, value: str) -> str:

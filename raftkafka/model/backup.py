@@ -29,7 +29,7 @@ ACLS_NOTE: Final = "ACLs that return"
 RETURNING_ACCESS_NOTES: Final = (REVOKED_USERS_NOTE, CHANGED_USERS_NOTE, USERS_NOTE, REVOKED_ACLS_NOTE, ACLS_NOTE)
 """A plan's notes begin with these texts if the restore adds users or ACLs. `rk` asks before it accepts such a plan."""
 SELECTIVE_RESTORES: Final = HELD_ELR
-"""The feature level from which no node runs release 0.5.0, whose controller would ignore a restore's finer choices."""
+"""The first feature level whose restore points record which commits were held."""
 GAP_TOO_SHORT: Final = "its gap has too few offsets to abort the open transactions"
 """A leader reports exactly this problem to ask the controller for a wider gap."""
 UNUSED_OFFSETS_MIN: Final = 1_000_000_000

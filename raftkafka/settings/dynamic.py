@@ -10,7 +10,6 @@ from dataclasses import replace
 from typing import Any, Final
 
 from raftkafka.model.api.configs import ConfigType
-from raftkafka.model.features import SUPPORTED
 from raftkafka.model.slices import sliced
 from raftkafka.settings import kafka_keys
 from raftkafka.settings.files.recognition import is_read, nearest, note_on
@@ -23,8 +22,7 @@ _LONGER: Final = {"max.connections.per.ip.overrides": 32_767}
 """Keys whose values may be as long as in Kafka."""
 _SHOWN_CHARS_MAX: Final = 255
 
-_LEVELS: Final = {key.name: key.dynamic_from for key in KEYS if key.dynamic_from is not None}
-DYNAMIC: Final = frozenset(_LEVELS)
+DYNAMIC: Final = frozenset(key.name for key in KEYS if key.is_dynamic)
 CLUSTER_WIDE: Final = frozenset(key.name for key in KEYS if key.is_cluster_wide)
 """These must be the same on every leader and controller, so they cannot be set per broker (as in KIP-966)."""
 
@@ -44,7 +42,7 @@ metadata would diverge.
 WITHOUT_EFFECT: Final = frozenset({"replica.alter.log.dirs.io.max.bytes.per.second"})
 """Dynamic configs that Kafka's tools set and delete for features that do not exist here. Nothing reads them.
 
-From the feature level DYNAMIC_LIMITS on they are stored, so that a tool finds what it has set. Before, they are dropped.
+They are stored, so that a tool finds what it has set.
 """
 
 
@@ -87,13 +85,9 @@ def _replaced(section: Any, path: str, value: object) -> Any:
     return replace(section, **{field: _replaced(getattr(section, field), rest, value) if rest else value})
 
 
-def not_dynamic(names: Collection[str], feature_level: int = SUPPORTED.highest) -> str | None:
+def not_dynamic(names: Collection[str]) -> str | None:
     """Why some of these keys cannot change at run time, or None if all can. A static key gets Kafka's message."""
     fixed = sorted({name for name in names if name not in DYNAMIC})
-    level = max(feature_level, SUPPORTED.lowest)  # a cluster has no level before it is initialized
-    if not fixed and (early := sorted({name for name in names if _LEVELS[name] > level})):
-        needed = max(_LEVELS[name] for name in early)
-        return f"Changing {', '.join(early)} needs feature level {needed}: run rk cluster upgrade."
     for name in sliced(fixed):
         if len(name) > _SHOWN_CHARS_MAX or not is_read(name):
             return _why_not_read(name[:_SHOWN_CHARS_MAX])

@@ -117,7 +117,7 @@ _REASONS: Final = {
     "group.share.assignor.offload.enable": _SHARE_ASSIGNMENTS,
     "group.share.assignors": "every share group uses the assignor simple",
     "group.share.dlq.manager.class.name": "the leader of the partition writes the dead letters",
-    "group.share.enable": "share groups are on from feature level 7",
+    "group.share.enable": "share groups are always on",
     "group.share.initialize.retry.interval.ms": _SHARE_STATE,
     "group.share.max.assignment.interval.ms": _SHARE_ASSIGNMENTS,
     "group.share.max.groups": "the number of share groups is not limited",

@@ -97,8 +97,8 @@ These configs of share groups have no broker setting:
 | `errors.deadletterqueue.copy.record.enable` | `false` | copy the key and value of such a record into its dead letter |
 
 Change them with [`rk config`](cli.md#configs-and-quotas), `kafka-configs.sh --entity-type groups`, an admin client or the console. A change applies from each
-member's next heartbeat or fetch. The group need not exist, and deleting it keeps its configs. Group configs need
-[feature level](../operations/compatibility.md#feature-levels) 6. DescribeConfigs shows the two that are *ours* if they are set, or if the request names them.
+member's next heartbeat or fetch. The group need not exist, and deleting it keeps its configs.
+DescribeConfigs shows the two that are *ours* if they are set, or if the request names them.
 
 The settings `group.consumer.min.*`, `group.share.min.*` and their `max` twins change the bounds, which always include the broker's own value. Unlike in Kafka,
 the bounds may go down to 1, so `group.share.min.record.lock.duration.ms=100` is valid. They may go up to 1,000 deliveries and 10,000 record locks.

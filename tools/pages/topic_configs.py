@@ -15,7 +15,7 @@ Set a config with `rk topic create orders --config retention.ms=86400000`, or ch
 [`rk config set retention.ms=3600000 --topic orders`](cli.md#configs-and-quotas).
 
 A topic that does not set a config gets the value of the [broker key](#keys), or else the default. Unknown names are refused. *No limit* is the value
-9223372036854775807. A config marked *level N* needs that [feature level](../operations/compatibility.md#feature-levels), which a new cluster has.
+9223372036854775807.
 
 | config | default | broker key | meaning |
 |---|---|---|---|
@@ -39,9 +39,8 @@ def topic_section() -> str:
 
 
 def _row(config: TopicConfig) -> str:
-    level = f" (*level {config.since_level}*)" if config.since_level > 1 else ""
     broker_key = f"`{config.broker.name}`" if config.broker is not None else ""
-    return f"| `{config.name}`{level} | {_default(config)} | {broker_key} | {_meaning(config)} |\n"
+    return f"| `{config.name}` | {_default(config)} | {broker_key} | {_meaning(config)} |\n"
 
 
 def _default(config: TopicConfig) -> str:

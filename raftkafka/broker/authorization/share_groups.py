@@ -19,7 +19,6 @@ from raftkafka.model.api.refusals import refused as refused_answer
 from raftkafka.model.api.share_fetch import MEMBER_ID_MAX_CHARS, ShareAcknowledge, ShareFetch
 from raftkafka.model.api.share_state import DescribeSharePartitions
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import SHARE_GROUPS
 from raftkafka.model.rights import AclOperation, AclResourceType
 from raftkafka.model.slices import sliced, sliced_rows
 
@@ -30,15 +29,6 @@ _GROUP: Final = AclResourceType.GROUP
 _TOPIC: Final = AclResourceType.TOPIC
 _NONE: Final = ErrorCode.NONE
 _HIDDEN: Final = ErrorCode.TOPIC_AUTHORIZATION_FAILED
-
-
-def _in_order(access: Access, code: ErrorCode) -> ErrorCode:
-    """Kafka reports a missing feature before a missing right."""
-    return ErrorCode.UNSUPPORTED_VERSION if code and access.image.feature_level < SHARE_GROUPS else code
-
-
-def _why_not_group(access: Access, operation: AclOperation, group_id: str) -> ErrorCode:
-    return _in_order(access, access.why_not(operation, _GROUP, group_id))
 
 
 def _refused(request: Request, code: ErrorCode) -> Response:
@@ -60,25 +50,23 @@ def _split(
 
 
 def check_heartbeat(access: Access, request: api.ShareGroupHeartbeat, proceed: Proceed) -> Outcome:
-    code = _why_not_group(access, _READ, request.group_id)
+    code = access.why_not(_READ, _GROUP, request.group_id)
     if code is _NONE and (code := why_not_describe(access, request.subscribed_topic_names or ())):
         # Kafka reports a bad member id before it checks the topics.
-        code = _in_order(
-            access, code if 0 < len(request.member_id) <= MEMBER_ID_MAX_CHARS else ErrorCode.INVALID_REQUEST
-        )
+        code = code if 0 < len(request.member_id) <= MEMBER_ID_MAX_CHARS else ErrorCode.INVALID_REQUEST
     return proceed(request) if code is _NONE else _refused(request, code)
 
 
 def check_session(access: Access, request: ShareFetch | ShareAcknowledge, proceed: Proceed) -> Outcome:
     """The handler checks the topics, as for a Fetch. It refuses a request without a group, whatever the rights."""
-    if request.group_id and (code := _why_not_group(access, _READ, request.group_id)):
+    if request.group_id and (code := access.why_not(_READ, _GROUP, request.group_id)):
         return _refused(request, code)
     return after(check_fetch(access, request, proceed), partial(without_hidden_names, access.is_hidden))
 
 
 # Descriptions
 
-_describe_groups: Final = on_each(lambda access, name: _why_not_group(access, _DESCRIBE, name))
+_describe_groups: Final = on_each(lambda access, name: access.why_not(_DESCRIBE, _GROUP, name))
 
 
 def check_describe(access: Access, request: api.ShareGroupDescribe, proceed: Proceed) -> Outcome:
@@ -95,13 +83,13 @@ def check_describe(access: Access, request: api.ShareGroupDescribe, proceed: Pro
 
 
 def check_partitions(access: Access, request: DescribeSharePartitions, proceed: Proceed) -> Outcome:
-    of_group = _why_not_group(access, _DESCRIBE, request.group_id)
+    of_group = access.why_not(_DESCRIBE, _GROUP, request.group_id)
     return refuse_rows(request, proceed, lambda row: of_group or access.why_not_topic(_DESCRIBE, row.topic_id))
 
 
 # Offsets
 
-_offsets_of_groups: Final = on_each(lambda access, group: _why_not_group(access, _DESCRIBE, group.group_id))
+_offsets_of_groups: Final = on_each(lambda access, group: access.why_not(_DESCRIBE, _GROUP, group.group_id))
 
 
 def check_describe_offsets(access: Access, request: api.DescribeShareGroupOffsets, proceed: Proceed) -> Outcome:
@@ -140,7 +128,7 @@ def check_alter_offsets(access: Access, request: api.AlterShareGroupOffsets, pro
         answer: api.AlteredShareOffsetsTopic = request.refused_row(topic, _HIDDEN, SENTENCES[_HIDDEN])
         return replace(answer, topic_id=topic_id or api.UNKNOWN_TOPIC)
 
-    if code := _why_not_group(access, _READ, request.group_id):
+    if code := access.why_not(_READ, _GROUP, request.group_id):
         return _refused(request, code)
     allowed, refused = _split(access, _READ, request.topics, lambda topic: topic.topic_name)
     refusals = [refusal(each) for each in sliced(refused)]
@@ -148,7 +136,7 @@ def check_alter_offsets(access: Access, request: api.AlterShareGroupOffsets, pro
 
 
 def check_delete_offsets(access: Access, request: api.DeleteShareGroupOffsets, proceed: Proceed) -> Outcome:
-    if code := _why_not_group(access, AclOperation.DELETE, request.group_id):
+    if code := access.why_not(AclOperation.DELETE, _GROUP, request.group_id):
         return _refused(request, code)
     allowed, refused = _split(access, _READ, request.topic_names, str)
     refusals = [request.refused_row(each, _HIDDEN, SENTENCES[_HIDDEN]) for each in sliced(refused)]

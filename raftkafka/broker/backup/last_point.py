@@ -1,7 +1,7 @@
 """Asks the controller for a restore point before this node stops, so that the backup has what the node has acknowledged.
 
-Layer 3, on every node. The request is the first step of a cut with an id that no cut has. A controller of an earlier release
-answers it without any work. Invariant: the stop goes on after WAIT_S, whatever the store and the other nodes do.
+Layer 3, on every node. The request is the first step of a cut with an id that no cut has.
+Invariant: the stop goes on after WAIT_S, whatever the store and the other nodes do.
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ from raftkafka.ports.peer import Peers
 async def ask_replicas(
     peers: Peers, nodes: Iterable[NodeId], keys: Iterable[TopicIdPartition], *, wait_s: float
 ) -> list[ReplicaState]:
-    """A node that does not respond in time, or runs a release before 0.5.0, is left out."""
+    """A node that does not respond in time is left out."""
     named = [ReplicasOf(topic_id=each.topic_id, partition=each.partition) for each in keys]
     request = DescribeReplicas(partitions=tuple(named))
     answers = await ask_nodes(peers, nodes, request, timeout_s=wait_s, purpose="describe replicas")

@@ -48,7 +48,6 @@ from raftkafka.model.api.groups import DescribedGroup
 from raftkafka.model.api.member_software import MemberSoftware
 from raftkafka.model.encoding.kafka_types import STRING_MAX_BYTES, fitted
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import CONSUMER_GROUPS
 from raftkafka.model.ids import NO_MEMBER, GroupId, MemberId, TopicId
 from raftkafka.model.slices import sliced
 
@@ -118,12 +117,10 @@ class GroupShard:
 
     async def _load(self) -> None:
         parts, began = self.parts, self.parts.loop_time()
-        # Below this level, only the log of an adopted cluster has such records, and their members are gone.
-        has_consumer_groups = self._topics.image.feature_level >= CONSUMER_GROUPS
         new_state = partial(
             LoadedGroups,
             parts.limits,
-            self._session_timeout_of if has_consumer_groups else None,
+            self._session_timeout_of,
             lambda group_id: parts.share_settings_of(group_id).session_timeout_ms,
             live=self._live,
             offsets_topic_id=self.log.partition.topic_partition.topic_id,

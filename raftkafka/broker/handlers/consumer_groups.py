@@ -16,7 +16,6 @@ from raftkafka.group.consumer.heartbeats import check_fields
 from raftkafka.model.api import consumer_groups as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import CONSUMER_GROUPS
 from raftkafka.model.ids import GroupId
 from raftkafka.model.slices import sliced
 
@@ -46,15 +45,8 @@ class ConsumerGroupsHandler:
             return api.ConsumerGroupHeartbeatResponse(error_code=error.code, error_message=error.message)
 
     def _check_supported(self) -> None:
-        image = self._node.catalog.image
-        if not image.cluster_id:
+        if not self._node.catalog.image.cluster_id:
             raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, "this broker is starting")
-        if image.feature_level < CONSUMER_GROUPS:
-            raise ApiError(
-                ErrorCode.UNSUPPORTED_VERSION,
-                f"the consumer protocol needs feature level {CONSUMER_GROUPS}, the cluster has {image.feature_level}: "
-                "run rk cluster upgrade, or set group.protocol=classic",
-            )
         if not self._node.settings.consumer.is_enabled:
             raise ApiError(ErrorCode.UNSUPPORTED_VERSION, DISABLED)
 

@@ -17,7 +17,6 @@ from raftkafka.model.api import groups as api
 from raftkafka.model.api.member_software import DescribeMemberSoftware, DescribeMemberSoftwareResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import TRANSACTIONS
 from raftkafka.model.ids import GroupId, NodeId
 from raftkafka.model.slices import sliced
 
@@ -60,11 +59,6 @@ class GroupsHandler:
                 raise ApiError(ErrorCode.INVALID_REQUEST, f"key_type is 0 or 1, not {key_type}")
             if key_type == api.KEY_TYPE_GROUP:
                 check_group_id(key, may_be_empty=True)
-            elif self._store.image.cluster_id and self._store.feature_level < TRANSACTIONS:
-                raise ApiError(
-                    ErrorCode.UNSUPPORTED_VERSION,
-                    f"transactions need feature level {TRANSACTIONS}, the cluster has {self._store.feature_level}: run rk cluster upgrade",
-                )
             topic = self._coordinator.topic if key_type == api.KEY_TYPE_GROUP else self._transactions
             state = topic.state_of(key)
             broker = self._store.image.brokers.get(state.leader)

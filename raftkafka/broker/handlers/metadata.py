@@ -22,7 +22,6 @@ from raftkafka.model.api.history import DescribePartitionHistory, DescribePartit
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import TRANSACTIONS
 from raftkafka.model.ids import NO_NODE, NodeId
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import INTERNAL_TOPICS, OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC, why_illegal
@@ -81,7 +80,7 @@ class MetadataHandler:
         if ordinary := [name for name in missing if name not in INTERNAL_TOPICS]:
             refused = await self._create(context, ordinary)
         for name in missing:
-            if name in self._create_internal and self._may_exist(name):
+            if name in self._create_internal:
                 await self._create_internal[name]()
         return await in_slices(self._response, context, request, refused)
 
@@ -95,10 +94,6 @@ class MetadataHandler:
             controller_id=self._controller_id(),
             topics=self._topics(image, request.topics, refused),
         )
-
-    def _may_exist(self, internal: str) -> bool:
-        """Nodes of a release without transactions would treat their topic as an ordinary one."""
-        return internal != TRANSACTIONS_TOPIC or self._store.feature_level >= TRANSACTIONS
 
     async def _create(self, context: RequestContext, names: list[str]) -> dict[str, ErrorCode]:
         """Create missing topics with the broker's defaults. Returns the error to report for each that stays missing."""

@@ -9,7 +9,7 @@ from functools import partial
 from typing import Final
 
 from raftkafka.broker.fetch.memory import FetchMemory
-from raftkafka.broker.handlers.share_groups import check_supported
+from raftkafka.broker.handlers.share_groups import check_started
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.requests.services import Routes, Services
@@ -157,7 +157,7 @@ class ShareFetchHandler:
         return ShareAcknowledgeResponse(lock_timeout_ms=lock_ms, partitions=tuple(rows))
 
     def _check(self, request: ShareFetch | ShareAcknowledge) -> None:
-        check_supported(self._store.image)
+        check_started(self._store.image)
         if not request.group_id or len(request.group_id.encode()) > STRING_MAX_BYTES:
             raise ApiError(_INVALID, "The group id is empty or too long.")
         if not 0 < len(request.member_id) <= MEMBER_ID_MAX_CHARS:
@@ -184,7 +184,7 @@ class ShareFetchHandler:
     async def describe(
         self, context: RequestContext, request: DescribeSharePartitions
     ) -> DescribeSharePartitionsResponse:
-        check_supported(self._store.image)
+        check_started(self._store.image)
         return await self._shares.descriptions.describe(request)
 
 

@@ -23,7 +23,6 @@ from raftkafka.model.api import share_groups as api
 from raftkafka.model.api.share_state import DescribedSharePartition, ExchangeShareState, ExchangeShareStateResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import SHARE_GROUPS
 from raftkafka.model.ids import GroupId, TopicIdPartition
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.share import snapshot
@@ -33,16 +32,10 @@ OFFSET_ROWS_MAX: Final = 200_000
 """A response takes no further group once it has this many partitions."""
 
 
-def check_supported(image: Image) -> None:
+def check_started(image: Image) -> None:
     """Raises ApiError."""
     if not image.cluster_id:
         raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, "this broker is starting")
-    if image.feature_level < SHARE_GROUPS:
-        raise ApiError(
-            ErrorCode.UNSUPPORTED_VERSION,
-            f"share groups need feature level {SHARE_GROUPS}, the cluster has {image.feature_level}: "
-            "run rk cluster upgrade",
-        )
 
 
 class ShareGroupsHandler:
@@ -51,7 +44,7 @@ class ShareGroupsHandler:
         self._leaders = leaders
 
     def _shard_of(self, group_id: GroupId) -> GroupShard:
-        check_supported(self._coordinator.parts.catalog.image)
+        check_started(self._coordinator.parts.catalog.image)
         check_group_id(group_id)
         return self._coordinator.shard_of(group_id)
 
@@ -59,7 +52,7 @@ class ShareGroupsHandler:
         self, context: RequestContext, request: api.ShareGroupHeartbeat
     ) -> api.ShareGroupHeartbeatResponse | asyncio.Future[api.ShareGroupHeartbeatResponse]:
         try:
-            check_supported(self._coordinator.parts.catalog.image)
+            check_started(self._coordinator.parts.catalog.image)
             check_fields(request)
             return self._coordinator.shard_of(request.group_id).shares.heartbeat(request, client_of(context))
         except ApiError as error:

@@ -25,10 +25,6 @@ from raftkafka.ports.consensus import Consensus
 from raftkafka.ports.envelopes import Envelopes
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 
-_CANNOT_CHECK: Final = frozenset({ErrorCode.UNSUPPORTED_VERSION, ErrorCode.SECURITY_DISABLED})
-"""What a controller of an earlier release, or one without an authorizer, answers to an envelope."""
-
-
 FORWARDED_BYTES_MAX: Final = (1 << 20) - 4_096
 """The limit of a header in the native protocol, less the room for an envelope."""
 
@@ -111,8 +107,9 @@ class ControllerChannel:
         try:
             envelope = await self._send_enclosed(caller, metered, send, request, skips_rights=False)
         except ApiError as error:
-            if error.code not in _CANNOT_CHECK:
+            if error.code is not ErrorCode.SECURITY_DISABLED:
                 raise
+            # The controller has no authorizer.
             # This node's image may lag. A rule passes on no row for being unknown, so a newer topic is safe.
             return await self._checked_here(caller, request, send_permitted)
         return await self._opened(request, envelope)

@@ -104,5 +104,4 @@ class FileWatch:
         wait_s, purpose = (2 * WAIT_S, "check files") if compares else (WAIT_S, "compare files")
         request = CheckNodeFiles(all_nodes=False, compares=compares)
         answers = await ask_nodes(self._peers, others, request, timeout_s=wait_s, purpose=purpose)
-        responses = answers.responses | dict.fromkeys(answers.too_old, CheckNodeFilesResponse())
-        return {each: responses.get(each) for each in others}
+        return {each: answers.responses.get(each) for each in others}

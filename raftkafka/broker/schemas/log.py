@@ -92,10 +92,6 @@ class SchemaLog:
             if leader == NO_NODE or not passes_on:
                 raise ApiError(ErrorCode.LEADER_NOT_AVAILABLE, f"{SCHEMAS_TOPIC} has no leader")
             return await self._sync_at(leader, request)
-        except ApiError as error:
-            if error.code is ErrorCode.UNSUPPORTED_VERSION:
-                raise ApiError(error.code, f"the leader of {SCHEMAS_TOPIC} runs an older release; upgrade it") from None
-            raise
         except PeerUnavailableError as error:
             raise ApiError(ErrorCode.LEADER_NOT_AVAILABLE, str(error)) from error
         except (CorruptionError, StorageError) as error:

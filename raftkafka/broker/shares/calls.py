@@ -22,7 +22,6 @@ from raftkafka.model.api.share_calls import CallShareMembers, ShareCall
 from raftkafka.model.api.share_fetch import RECORD_LIMIT
 from raftkafka.model.consumer_pace import is_librdkafka
 from raftkafka.model.errors import ApiError
-from raftkafka.model.features import SHARE_CHANGES
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import GroupId, MemberId, NodeId
 from raftkafka.model.limited_log import LimitedLog
@@ -122,8 +121,7 @@ class Calls:
             if calls or were_sent:
                 request = CallShareMembers(broker_id=self._node_id, calls=calls)
                 for broker in self._store.image.brokers.values():
-                    is_other = broker.node_id != self._node_id and not broker.fenced and not broker.is_controller_only
-                    if is_other and SHARE_CHANGES in broker.features:
+                    if broker.node_id != self._node_id and not broker.fenced and not broker.is_controller_only:
                         self._begin(broker.node_id, request)
                 await runner.pause(max(INTERVAL_S, INTERVAL_PER_MEMBER_S * len(self._missed)))
             elif self._missed:

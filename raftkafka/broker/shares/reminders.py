@@ -23,7 +23,7 @@ from raftkafka.share import snapshot
 
 GROUPS_AT_ONCE: Final = 16
 REPEAT_S: Final = 300.0
-"""A leader may have dropped a state after a failure, or because it runs an earlier release."""
+"""A leader may have dropped a state after a failure."""
 
 _Started = dict[GroupId, list[tuple[TopicIdPartition, snapshot.Summary]]]
 

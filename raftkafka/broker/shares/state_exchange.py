@@ -63,10 +63,6 @@ class StateLink:
         self._tasks = background.Tasks()
         self._is_stopped = False
 
-    @property
-    def feature_level(self) -> int:
-        return self._store.image.feature_level
-
     def send(self, sender: Sender) -> None:
         if not self._queued:
             self._loop.call_soon(self._step, self._flush)

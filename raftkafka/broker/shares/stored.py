@@ -17,7 +17,6 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.shares.state_exchange import StateLink
 from raftkafka.model.api.share_state import NO_BASE, NO_CLAIM, ShareStateResult, ShareStateRow
 from raftkafka.model.errors import CorruptionError, ErrorCode
-from raftkafka.model.features import SHARE_CHANGES
 from raftkafka.model.ids import GroupId, LeaderEpoch
 from raftkafka.share import snapshot
 from raftkafka.share.deliveries import Deliveries
@@ -168,8 +167,6 @@ class StoredDeliveries:
     def _encoded(self, deliveries: Deliveries) -> tuple[int, bytes]:
         """A change and its base, or a whole snapshot."""
         next_offset, spans, losses = deliveries.next_offset, deliveries.spans, deliveries.losses
-        if self._link.feature_level < SHARE_CHANGES:
-            return NO_BASE, snapshot.encode(next_offset, spans, self._epoch)
         changed = spans.take_changes(snapshot.changes_max(len(spans)))
         if changed is None or self._base == NO_BASE:
             return NO_BASE, snapshot.encode(next_offset, spans, self._epoch, losses)

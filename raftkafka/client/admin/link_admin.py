@@ -12,9 +12,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from raftkafka.client.admin.controller_calls import ControllerCalls
-from raftkafka.model.api.cluster import DescribeCluster
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import LINK_MEMORY
 
 if TYPE_CHECKING:
     from raftkafka.model.api.links import (
@@ -57,7 +55,7 @@ def _joined(earlier: PromoteLinkResponse, latest: PromoteLinkResponse) -> Promot
 
 
 class LinkAdministration(ControllerCalls):
-    """The `Admin` methods for links. They need feature level 8, and all but `describe_links` need Alter on the cluster.
+    """The `Admin` methods for links. All but `describe_links` need Alter on the cluster.
 
     Without `access`, the nodes use neither TLS nor a login at the source. A method that contacts the source may take
     30 seconds longer than `default_api_timeout_ms`. `model.api.links` describes the arguments and the errors.
@@ -134,7 +132,7 @@ class LinkAdministration(ControllerCalls):
         """Return this link, or all links. Raises ApiError (RESOURCE_NOT_FOUND)."""
         from raftkafka.model.api.links import DescribeLinks
 
-        request = DescribeLinks(name=name, include_partitions=include_partitions, include_notes=await self._has_notes())
+        request = DescribeLinks(name=name, include_partitions=include_partitions, include_notes=True)
         return (await self._ask_controller(request, right="Describe")).links
 
     async def promote_link(
@@ -183,15 +181,6 @@ class LinkAdministration(ControllerCalls):
             if on_wait is not None:
                 on_wait(response.waiting_for)
             await sleep(_PAUSE_S)
-
-    async def _has_notes(self) -> bool:
-        """A node of an earlier release would close the connection if a request had a field that it does not know."""
-        try:
-            return (await self._read(DescribeCluster())).feature_level >= LINK_MEMORY
-        except ApiError as error:
-            if error.code is not ErrorCode.UNSUPPORTED_VERSION:
-                raise
-            return False
 
     async def _alter_link(self, request: AlterLink) -> AlterLinkResponse:
 

@@ -10,7 +10,6 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.history import DescribePartitionHistoryResponse
 from raftkafka.model.api.replicas import FOLDER_SEPARATOR, LOST, ReplicaFault, ReplicaState, most_complete
 from raftkafka.model.escaping import shell_command
-from raftkafka.model.features import LOG_STATE
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
 
@@ -47,7 +46,6 @@ class Situation:
     place: TopicPartition
     told: DescribePartitionHistoryResponse
     replicas: Sequence[ReplicaState]
-    feature_level: int
     has_backup: bool
 
     def advice(self) -> Iterator[Advice]:
@@ -103,8 +101,7 @@ class Situation:
         dry_run = f"Stop broker {lost.node_id}, and run this on its machine. It shows what a repair loses, and changes nothing yet:"
         repair = shell_command("rk log repair", lost.path)
         best = most_complete(self.replicas)
-        chooses_best = self.feature_level >= LOG_STATE
-        if best is not None and chooses_best and best.holds_all_of(lost):
+        if best is not None and best.holds_all_of(lost):
             return f"Nothing to do: broker {best.node_id} has all its records, and is about to lead.", None
         copies = self._copies(lost)
         may_repair = lost.fault == ReplicaFault.DAMAGED
@@ -112,16 +109,10 @@ class Situation:
         if best is not None and _has_records(best):
             if may_repair and (has_damaged_copy or best.end_offset < lost.end_offset):
                 other_way = (
-                    f"`{elect}` would elect broker {best.node_id}, which has the most. {_loss(best, lost)} that way"
-                    if chooses_best
-                    else "An unclean election may lose the newest records"
-                ) + ", so look at a repair first. "
-                return _from_copies(lost, copies, other_way) if copies else (other_way + dry_run, repair)
-            if not chooses_best:
-                return (
-                    f"Stop broker {lost.node_id} and elect another replica. The records that it lacks are lost:",
-                    elect,
+                    f"`{elect}` would elect broker {best.node_id}, which has the most. {_loss(best, lost)} that way, "
+                    "so look at a repair first. "
                 )
+                return _from_copies(lost, copies, other_way) if copies else (other_way + dry_run, repair)
             return f"Elect broker {best.node_id}, which has the most. {_loss(best, lost)}:", elect
         if may_repair and copies:
             return _from_copies(lost, copies)

@@ -26,8 +26,8 @@ async def advice_for(
     replicas = await admin.describe_replicas([wanted], wait_ms=min(3_000, timeout_ms // 10))
     if not any(each.fault for each in replicas):
         return []
-    level, has_backup = (await admin.describe_cluster()).feature_level, False
+    has_backup = False
     with suppress(ApiError, TimeoutError):  # only the controller knows the backup
         backup = await asyncio.wait_for(admin.describe_backup(), timeout_ms / 4_000)
         has_backup = backup.complete_age_ms >= 0 and place.topic not in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
-    return [*Situation(place=place, told=told, replicas=replicas, feature_level=level, has_backup=has_backup).advice()]
+    return [*Situation(place=place, told=told, replicas=replicas, has_backup=has_backup).advice()]

@@ -15,7 +15,6 @@ from raftkafka.client.consumer.group.commits import fetched_topics
 from raftkafka.client.offsets import ROWS_MAX, Row, ask_leaders
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api import share_groups as api
-from raftkafka.model.api.cluster import DescribeCluster
 from raftkafka.model.api.share_state import (
     DescribedSharePartition,
     DescribeSharePartitions,
@@ -23,7 +22,6 @@ from raftkafka.model.api.share_state import (
     SharePlace,
 )
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import SHARE_CHANGES
 from raftkafka.model.ids import GroupId, PartitionIndex
 
 
@@ -87,9 +85,7 @@ class ShareGroups(CoordinatorCalls):
     ) -> dict[TopicPartition, DescribedSharePartition]:
         def request(rows: Sequence[Row[int]]) -> DescribeSharePartitions:
             places = [SharePlace(topic_id=topic_id, partition=partition) for topic_id, partition, _, _ in rows]
-            return DescribeSharePartitions(
-                group_id=GroupId(group_id), partitions=tuple(places), include_account=has_accounts
-            )
+            return DescribeSharePartitions(group_id=GroupId(group_id), partitions=tuple(places), include_account=True)
 
         def answers(response: DescribeSharePartitionsResponse) -> tuple[DescribedSharePartition, ...]:
             """The partitions that did not fit into the response are asked for again."""
@@ -102,15 +98,8 @@ class ShareGroups(CoordinatorCalls):
 
         offsets = await self.offsets(group_id, partitions)
         started = {place: 0 for place, each in offsets.items() if each.start_offset is not None}
-        has_accounts = bool(started) and await self._feature_level(group_id) >= SHARE_CHANGES
         found = await ask_leaders(self._router, started, request, answers, timeout_s=self._timeout_s)
         return {place: found[place] for place in started}
-
-    async def _feature_level(self, group_id: str) -> int:
-        """A node of an earlier release would close the connection if a request had a field that it does not know."""
-        coordinator = self._coordinator(group_id)
-        cluster = await self._ask(coordinator, DescribeCluster(), lambda it: it.error_code)
-        return cluster.feature_level
 
     async def alter(self, group_id: str, offsets: Mapping[TopicPartition, int]) -> None:
         by_topic: dict[str, list[api.NewStartOffset]] = {}

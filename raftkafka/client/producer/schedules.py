@@ -11,12 +11,11 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from raftkafka.client.connection.router import Router
-from raftkafka.model.api.cluster import DescribeCluster, Metadata
+from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.schedules import DescribeSchedules, SchedulePartition
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.escaping import shell_command
-from raftkafka.model.features import SCHEDULES
 from raftkafka.model.ids import PartitionIndex
 
 ASK_TIMEOUT_S: Final = 10.0
@@ -69,7 +68,6 @@ class Schedules:
 
     async def _attempt(self, schedule: str) -> None:
         try:
-            await self._check_level()
             await self._provide(schedule)
             await self._check_delivers(schedule)
             self._ready.add(schedule)
@@ -81,17 +79,6 @@ class Schedules:
             self._refusals[schedule] = error
         self._on_outcome()
         self._refusals.pop(schedule, None)  # if no record waits any more
-
-    async def _check_level(self) -> None:
-        cluster = await self._router.ask_any(DescribeCluster(), timeout_s=ASK_TIMEOUT_S)
-        if cluster.error_code is not ErrorCode.NONE:
-            raise ApiError(cluster.error_code)
-        if cluster.feature_level < SCHEDULES:
-            raise ApiError(
-                ErrorCode.UNSUPPORTED_VERSION,
-                f"delayed delivery needs feature level {SCHEDULES}, and the cluster has {cluster.feature_level}: "
-                "upgrade its nodes, and run `rk cluster upgrade`",
-            )
 
     async def _provide(self, schedule: str) -> None:
         """Create the schedule if it is missing. Unlike automatic creation, this works with any settings."""

@@ -19,7 +19,7 @@ from raftkafka.model.slices import sliced_sort, sliced_sparsely
 
 class Kind(IntEnum):
     """The value of EPOCH is the group epoch. That of TOPIC is the number of partitions that the topic had when the group
-    first saw it. CHANGE exists from feature level 10.
+    first saw it.
     """
 
     EPOCH = 10_001

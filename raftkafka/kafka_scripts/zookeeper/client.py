@@ -69,16 +69,13 @@ def encoded(document: Mapping[str, Any]) -> bytes:
 
 def read_configs(client: Client, entity: str) -> dict[str, str]:
     """The configs of `topics/T`, `brokers/1`, ...; empty if the znode is missing."""
-    # The second name is that of a cluster below feature level 2, see `znodes.kafka_nodes`.
-    for name in dict.fromkeys((entity, entity.replace("%7E", "~"))):
-        path = f"/config/{name}"
-        try:
-            data, _ = client.get(path)
-        except NoNodeError:
-            continue
-        found = decoded(data, path).get("config", {})
-        return dict(found) if isinstance(found, dict) else {}
-    return {}
+    path = f"/config/{entity}"
+    try:
+        data, _ = client.get(path)
+    except NoNodeError:
+        return {}
+    found = decoded(data, path).get("config", {})
+    return dict(found) if isinstance(found, dict) else {}
 
 
 def write_configs(client: Client, entity: str, configs: Mapping[str, str], *, tell: bool) -> None:

@@ -17,7 +17,6 @@ from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
 from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api import acls as api
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclPermission, AclResourceType, PatternType
 from raftkafka.model.slices import sliced
 
@@ -69,7 +68,7 @@ def describe_acls(image: Image, request: api.DescribeAcls) -> api.DescribeAclsRe
     if wrong is not None:
         return api.DescribeAclsResponse(error_code=ErrorCode.INVALID_REQUEST, error_message=wrong)
     acls = AclTable.of(image.acls).matching([request.filter])[request.filter]
-    if not request.follower or image.feature_level < LINK_MEMORY:
+    if not request.follower:
         return api.DescribeAclsResponse(acls=acls)
     copies = [each for each in copies_of(image, request.follower) if isinstance(each, AclBinding)]
     return api.DescribeAclsResponse(

@@ -17,9 +17,8 @@ from raftkafka.metadata.applying.configs import (
     why_not_for_broker,
     why_not_for_topic,
     why_not_switched_off,
-    with_effect,
 )
-from raftkafka.metadata.commands import AlterBrokerConfigs, AlterGroupConfigs, AlterTopicConfigs, level_of
+from raftkafka.metadata.commands import AlterBrokerConfigs, AlterGroupConfigs, AlterTopicConfigs
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.decide.connection_limits import why_not_limited
 from raftkafka.metadata.decide.schedules import why_not_kept
@@ -27,7 +26,7 @@ from raftkafka.metadata.decide.tiered_configs import why_not_retained, why_not_t
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, GROUPS_MAX, why_not_for_group, why_too_large
 from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
 from raftkafka.metadata.links import follows, read_only
-from raftkafka.metadata.topic_configs import is_known, spelled, why_not_yet
+from raftkafka.metadata.topic_configs import is_known, spelled
 from raftkafka.model.api.configs import (
     AlterableConfig,
     AlterConfigsResource,
@@ -40,7 +39,6 @@ from raftkafka.model.api.configs import (
 )
 from raftkafka.model.api.links import MirrorState
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import DYNAMIC_LIMITS
 from raftkafka.model.ids import NodeId
 from raftkafka.model.slices import sliced, sliced_sparsely
 from raftkafka.model.topics import why_illegal
@@ -132,14 +130,14 @@ def _for_topic(image: Image, resource: AlterConfigsResource, settings: Settings)
     if (followed := why_followed(topic, changes)) is not None:
         raise ApiError(ErrorCode.POLICY_VIOLATION, followed)
     _check(why_not_changed(image, settings, topic, changes))
-    return AlterTopicConfigs(topic_id=topic.topic_id, configs=spelled(changes, image.feature_level))
+    return AlterTopicConfigs(topic_id=topic.topic_id, configs=spelled(changes))
 
 
 def why_not_changed(image: Image, settings: Settings, topic: Topic, changes: Mapping[str, str | None]) -> str | None:
     """Why these changes of a topic's configs are invalid, or None."""
-    if why := why_not_for_topic(altered(topic.configs, changes)) or why_not_yet(changes, image.feature_level):
+    if why := why_not_for_topic(altered(topic.configs, changes)):
         return why
-    after = altered(topic.configs, spelled(changes, image.feature_level))
+    after = altered(topic.configs, spelled(changes))
     why = why_not_kept(topic.configs, after) or why_not_switched_off(topic.configs, after)
     return why or why_not_tiered(image, settings, topic.name, after)
 
@@ -158,16 +156,14 @@ def _for_broker(image: Image, resource: AlterConfigsResource, settings: Settings
     node_id = broker_of(resource.resource_name)
     if node_id != ALL_BROKERS and node_id not in image.brokers:
         raise ApiError(ErrorCode.INVALID_REQUEST, f"No broker with id {node_id} is registered.")
-    dropped = dynamic.WITHOUT_EFFECT if image.feature_level < DYNAMIC_LIMITS else ()
-    configs = [config for config in sliced(resource.configs) if config.name not in dropped]
-    written = [config.name for config in sliced(configs) if config.operation != AlterOperation.DELETE]
-    fixed = dynamic.not_dynamic({*written} - dynamic.WITHOUT_EFFECT, image.feature_level)
+    written = [config.name for config in sliced(resource.configs) if config.operation != AlterOperation.DELETE]
+    fixed = dynamic.not_dynamic({*written} - dynamic.WITHOUT_EFFECT)
     if fixed is not None:
         raise ApiError(ErrorCode.INVALID_REQUEST, fixed)
     before = image.broker_configs.get(node_id, {})
     # A broker's list starts from the cluster-wide default.
     defaults = {**dynamic.LIST_DEFAULTS, **image.broker_configs.get(ALL_BROKERS, {})}
-    asked = _changes(configs, before, lists=dynamic.LISTS, defaults=defaults)
+    asked = _changes(resource.configs, before, lists=dynamic.LISTS, defaults=defaults)
     settable = {*dynamic.DYNAMIC, *before, *written}
     changes = {key: value for key, value in sliced(asked.items()) if key in settable}
     _check(why_not_on_broker(image, settings, node_id, altered(before, changes)))
@@ -176,10 +172,8 @@ def _for_broker(image: Image, resource: AlterConfigsResource, settings: Settings
 
 def why_not_on_broker(image: Image, settings: Settings, node_id: NodeId, configs: Mapping[str, str]) -> str | None:
     """Why a broker (or ALL_BROKERS) may not get these dynamic configs instead of its own, or None."""
-    # An older node refuses the configs without effect when it applies the command.
-    checked = configs if image.feature_level < DYNAMIC_LIMITS else with_effect(configs)
-    why = dynamic.not_dynamic(checked, image.feature_level) or why_not_for_broker(configs, node_id)
-    why = why or _why_no_rate(configs) or why_not_limited(image, settings, node_id, configs)
+    why = why_not_for_broker(configs, node_id) or _why_no_rate(configs)
+    why = why or why_not_limited(image, settings, node_id, configs)
     if why or not settings.object_store.is_enabled:
         return why
     inherited = {} if node_id == ALL_BROKERS else image.broker_configs.get(ALL_BROKERS, {})
@@ -201,9 +195,6 @@ def _why_no_rate(configs: Mapping[str, str]) -> str | None:
 
 def _for_group(image: Image, resource: AlterConfigsResource, settings: GroupSettings) -> AlterGroupConfigs:
     group_id = group_of(resource.resource_name)
-    if image.feature_level < (needed := level_of(AlterGroupConfigs)):
-        text = f"Group configs need feature level {needed}, and the cluster has {image.feature_level}"
-        raise ApiError(ErrorCode.UNSUPPORTED_VERSION, f"{text}: run rk cluster upgrade {needed}.")
     before = image.group_configs.get(group_id, {})
     # As in Kafka, no config of a group can be changed as a list.
     asked = _changes(resource.configs, before, lists=frozenset(), defaults={})

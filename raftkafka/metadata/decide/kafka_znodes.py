@@ -21,7 +21,8 @@ from raftkafka.metadata.decide.reassignments import decide_reassign
 from raftkafka.metadata.decide.topics import decide_create_topics
 from raftkafka.metadata.image import ALL_BROKERS, NO_NAME, Image, PartitionState, QuotaEntity
 from raftkafka.metadata.placement import RandomSource
-from raftkafka.metadata.quotas import keys_at, why_not_entity, why_not_value
+from raftkafka.metadata.quotas import KEYS as QUOTA_KEYS
+from raftkafka.metadata.quotas import why_not_entity, why_not_value
 from raftkafka.metadata.topic_configs import spelled
 from raftkafka.metadata.znodes import formats, permissions, view
 from raftkafka.metadata.znodes.apply import NOWHERE, as_zookeepers
@@ -231,7 +232,7 @@ def _topic_configs(
     _check_version(image, operation.path, operation.version)
     wanted = formats.parsed_configs(operation.data)
     _check_configs(why_not_changed(image, rules.settings, topic, dict.fromkeys(topic.configs) | wanted))
-    changes = _changes(topic.configs, spelled(wanted, image.feature_level))
+    changes = _changes(topic.configs, spelled(wanted))
     _check_configs(why_followed(topic, changes))
     return _Meaning(effects=(commands.AlterTopicConfigs(topic_id=topic.topic_id, configs=changes),) if changes else ())
 
@@ -277,7 +278,7 @@ def _quotas(image: Image, operation: Create | Delete | SetData) -> _Meaning | No
     else:
         configs = formats.parsed_configs(operation.data)
         _check_no_new_credential(image, operation.path, configs)
-        wanted = {key: _rate(key, value) for key, value in configs.items() if key in keys_at(image.feature_level)}
+        wanted = {key: _rate(key, value) for key, value in configs.items() if key in QUOTA_KEYS}
     before = image.client_quotas.get(entity, {})
     changes: dict[str, float | None] = {key: None for key in before if key not in wanted}
     changes.update({key: value for key, value in wanted.items() if before.get(key) != value})

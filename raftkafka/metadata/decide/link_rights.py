@@ -22,7 +22,6 @@ from raftkafka.metadata.rights import ACLS_MAX, why_not_acl
 from raftkafka.model.api import quotas as api
 from raftkafka.model.api.links import LinkState
 from raftkafka.model.errors import ApiError
-from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.rights import AclBinding, AclPermission
 from raftkafka.model.slices import sliced
 from raftkafka.model.source_rights import SourceAcls, SourceQuotas
@@ -90,7 +89,7 @@ def follow_acls(
             elif follows(acl) or (acl in theirs.inherited and acl not in theirs.acls):
                 told.extra.append(acl)
     held = new + [each for each in sliced(wanted) if each in image.acls]
-    copied = _originals(image, [each for each in sliced(held) if _lacks_origin(image, each, theirs)], theirs)
+    copied = _originals([each for each in sliced(held) if _lacks_origin(image, each, theirs)], theirs)
     yield from _commands(partial(NoteOrigin, link=link, founded_ms=theirs.founded_ms), "acls", list(copied))
     yield from _noted(link, "acls", _unnoted(wanted, [noted, copied], theirs), are_copied=True)
     for permission in (AclPermission.DENY, AclPermission.ALLOW):
@@ -119,8 +118,7 @@ def _of_other_links(image: Image, link: str) -> tuple[list[Container[AclBinding]
 
 def _is_revoked(image: Image, absent: AclBinding) -> bool:
     """Its origin is noted before an ACL is added, and goes with it. A denial is always brought back."""
-    remembers = image.feature_level >= LINK_MEMORY
-    return remembers and absent.permission_type == AclPermission.ALLOW and absent not in image.origins
+    return absent.permission_type == AclPermission.ALLOW and absent not in image.origins
 
 
 def follow_quotas(
@@ -158,7 +156,7 @@ def follow_quotas(
     yield from commands
     # Afterwards, because any change of a quota ends its origin.
     yield from _commands(
-        partial(NoteOrigin, link=link, founded_ms=theirs.founded_ms), "quotas", list(_originals(image, copied, theirs))
+        partial(NoteOrigin, link=link, founded_ms=theirs.founded_ms), "quotas", list(_originals(copied, theirs))
     )
     yield from _noted(link, "quotas", gone, are_copied=False)
     former = image.inherited_rights.get(theirs.cluster_id, NOTHING_COPIED).quotas
@@ -168,12 +166,11 @@ def follow_quotas(
 
 def count_as_copies(image: Image, link: str) -> Iterator[Command]:
     """For a promotion by force. A right that was set here before must not undo a later revocation at the source."""
-    if image.feature_level >= LINK_MEMORY:
-        noted = image.copied_rights.get(link, NOTHING_COPIED)
-        acls = [each for each in sliced(noted.acls) if each in image.acls and each not in image.origins]
-        quotas = [each for each in sliced(noted.quotas) if _quotas_of(image, each) and each not in image.origins]
-        yield from _commands(partial(NoteOrigin, link=link), "acls", acls)
-        yield from _commands(partial(NoteOrigin, link=link), "quotas", quotas)
+    noted = image.copied_rights.get(link, NOTHING_COPIED)
+    acls = [each for each in sliced(noted.acls) if each in image.acls and each not in image.origins]
+    quotas = [each for each in sliced(noted.quotas) if _quotas_of(image, each) and each not in image.origins]
+    yield from _commands(partial(NoteOrigin, link=link), "acls", acls)
+    yield from _commands(partial(NoteOrigin, link=link), "quotas", quotas)
 
 
 def _quotas_of(image: Image, subject: api.QuotaSubject) -> Mapping[str, float]:
@@ -208,10 +205,8 @@ def _lacks_origin(image: Image, right: Right, theirs: _Theirs) -> bool:
     return right not in image.origins or bool(theirs.founded_ms and image.origins[right] == theirs.cluster_id)
 
 
-def _originals(image: Image, rights: Sequence[Right], theirs: _Theirs) -> dict[Right, None]:
+def _originals(rights: Sequence[Right], theirs: _Theirs) -> dict[Right, None]:
     """Those whose origin can be noted as the source."""
-    if image.feature_level < LINK_MEMORY:
-        return {}
     return {each: None for each in sliced(rights) if each not in theirs.copies or each in theirs.inherited}
 
 

@@ -34,7 +34,6 @@ from raftkafka.metadata.placement import EQUAL_SHARES, RandomSource, Shares
 from raftkafka.model.api.links import DeleteLink, LinkSettings, MirrorState
 from raftkafka.model.api.partitions import CreatePartitions, NewPartitions
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.ids import TimestampMs, TopicId
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import why_illegal
@@ -125,10 +124,10 @@ def take_over(
     """The mirror state comes first, because it suspends retention."""
     epoch = 0 if topic.mirror is None else topic.mirror.epoch + 1
     mirror = Mirror(link=link, source_topic_id=source_topic_id, epoch=epoch)
-    if not is_empty:
-        mirror = replace(mirror, misses_tombstones=topic.mirror is not None and topic.mirror.misses_tombstones)
-    elif image.feature_level >= LINK_MEMORY:
+    if is_empty:
         mirror = replace(mirror, created_ms=TimestampMs(image.time_ms))
+    else:
+        mirror = replace(mirror, misses_tombstones=topic.mirror is not None and topic.mirror.misses_tombstones)
     yield SetMirror(topic_id=topic.topic_id, mirror=mirror)
     yield from reconfigure(topic, configs)
 

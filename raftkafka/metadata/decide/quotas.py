@@ -16,11 +16,10 @@ from raftkafka.metadata.image import ANY_NAME, NO_NAME, Image, QuotaEntity
 from raftkafka.metadata.ip_rates import ADDRESSES_MAX, EVERY_ADDRESS, KEY, why_not_rate
 from raftkafka.metadata.links import cluster_of
 from raftkafka.metadata.origins import copies_of, founded_ms, inherited_quotas
-from raftkafka.metadata.quotas import ENTITIES_MAX, NAME_CHARS_MAX, keys_at, why_not_entity, why_not_value, why_not_yet
+from raftkafka.metadata.quotas import ENTITIES_MAX, KEYS, NAME_CHARS_MAX, why_not_entity, why_not_value
 from raftkafka.model.api import quotas as api
 from raftkafka.model.encoding.shape import STRING_MAX_CHARS
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.slices import sliced
 
 ENTRIES_PER_REQUEST_MAX: Final = 1_000
@@ -52,7 +51,7 @@ def decide_alter_quotas(image: Image, request: api.AlterClientQuotas) -> Decisio
                     raise ApiError(ErrorCode.POLICY_VIOLATION, f"At most {ADDRESSES_MAX} addresses may have quotas.")
                 commands.append(rate)
                 continue
-            command = _command(entry, image.feature_level)
+            command = _command(entry)
             entity = QuotaEntity(command.user, command.client_id)
             if entity in seen:
                 raise ApiError(ErrorCode.INVALID_REQUEST, "Each entity must appear at most once.")
@@ -100,18 +99,18 @@ def _ip_rate(entry: api.QuotaAlteration) -> SetIpRate | None:
     return SetIpRate(address=address, rate=None if operation.remove else operation.value)
 
 
-def _command(entry: api.QuotaAlteration, level: int) -> Alter:
+def _command(entry: api.QuotaAlteration) -> Alter:
     entity = entity_of(entry.entity)
     quotas: dict[str, float | None] = {}
     for each in entry.operations:
         if each.key in quotas:
             raise ApiError(ErrorCode.INVALID_REQUEST, f"Quota {each.key} is named twice.")
         # Removing an unknown quota is allowed and has no effect.
-        wrong = None if each.remove else why_not_value(each.key, each.value) or why_not_yet(each.key, level)
+        wrong = None if each.remove else why_not_value(each.key, each.value)
         if wrong is not None:
             raise ApiError(ErrorCode.INVALID_REQUEST, wrong)
         quotas[each.key] = None if each.remove else each.value
-    known = {key: value for key, value in quotas.items() if key in keys_at(level)}
+    known = {key: value for key, value in quotas.items() if key in KEYS}
     return Alter(user=entity.user, client_id=entity.client_id, quotas=known)
 
 
@@ -178,7 +177,7 @@ def describe_quotas(image: Image, request: api.DescribeClientQuotas) -> api.Desc
         api.DescribedQuota(entity=parts_of(found[each]), values=_values(image.client_quotas[found[each]]))
         for each in sliced(sorted(found))
     ]
-    if not request.follower or image.feature_level < LINK_MEMORY:
+    if not request.follower:
         return api.DescribeClientQuotasResponse(entries=(*entries, *rates))
     return api.DescribeClientQuotasResponse(
         entries=(*entries, *rates),

@@ -8,15 +8,15 @@ has records after all, or whose restore is cancelled, is released with all that 
 from __future__ import annotations
 
 from raftkafka.metadata.commands import SetMirror
-from raftkafka.metadata.image import Image, Topic
+from raftkafka.metadata.image import Topic
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.api.links import MirrorState
-from raftkafka.model.backup import RESTORE_MARK, SELECTIVE_RESTORES
+from raftkafka.model.backup import RESTORE_MARK
 
 
-def may_hold(image: Image, topic: Topic) -> bool:
+def may_hold(topic: Topic) -> bool:
     """Whether the metadata allows a hold. The topic of a link does not, because the link needs its mirror state."""
-    return image.feature_level >= SELECTIVE_RESTORES and (topic.mirror is None or not topic.mirror.link)
+    return topic.mirror is None or not topic.mirror.link
 
 
 def is_held(topic: Topic) -> bool:

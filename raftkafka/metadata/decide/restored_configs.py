@@ -18,11 +18,10 @@ from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.metadata.links import follows
 from raftkafka.metadata.topic_configs import spelled
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import TIERING
 from raftkafka.model.takeover import CONFIG as TAKEOVER_CONFIG
 from raftkafka.model.topics import SCHEMAS_TOPIC
 from raftkafka.settings.dynamic import overlaid
-from raftkafka.settings.topics import TOPIC_CONFIGS, broker_value
+from raftkafka.settings.topics import TIERING_CONFIGS, broker_value
 from raftkafka.settings.values import Settings
 
 _RETENTION_CONFIGS: Final = ("cleanup.policy", "retention.bytes", "retention.ms")
@@ -87,7 +86,7 @@ def configs_for(
     configs = _applicable(image, settings, name, saved_configs)
     if not overrides or name == SCHEMAS_TOPIC:
         return for_copy(configs, is_renamed=is_renamed)
-    configs = for_copy(configs | spelled(overrides, image.feature_level), is_renamed=is_renamed)
+    configs = for_copy(configs | spelled(overrides), is_renamed=is_renamed)
     why = why_not_tiered(image, settings, name, configs)
     if why is not None:
         raise ApiError(ErrorCode.INVALID_CONFIG, f"--config does not suit topic {name!r}: {why}")
@@ -99,8 +98,7 @@ def _applicable(image: Image, settings: Settings, name: str, saved_configs: Mapp
     configs = {key: value for key, value in saved_configs.items() if follows(key)}
     if why_not_tiered(image, settings, name, configs) is None:
         return configs
-    of_tiering = {key for key, config in TOPIC_CONFIGS.items() if config.since_level == TIERING}
-    return {key: value for key, value in configs.items() if key not in of_tiering}
+    return {key: value for key, value in configs.items() if key not in TIERING_CONFIGS}
 
 
 def _retention_defaults(settings: Settings) -> dict[str, str]:

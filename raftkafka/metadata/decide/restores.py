@@ -17,14 +17,12 @@ from raftkafka.metadata.decide.restored_access import without_revoked
 from raftkafka.metadata.decide.restored_configs import cluster_configs
 from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
 from raftkafka.metadata.links import range_above
-from raftkafka.metadata.quotas import why_not_yet
 from raftkafka.metadata.topic_configs import why_invalid
 from raftkafka.model.api.backup import RestoreBackup
 from raftkafka.model.api.backup_steps import FilledLog
-from raftkafka.model.backup import SELECTIVE_RESTORES, Restore, RestoreState
+from raftkafka.model.backup import Restore, RestoreState
 from raftkafka.model.encoding.kafka_types import fitted
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import BACKUP
 from raftkafka.model.ids import TopicId, TopicIdPartition
 from raftkafka.model.schedules import PREFIX, TARGET_CONFIG
 from raftkafka.model.slices import sliced
@@ -78,9 +76,6 @@ def check(image: Image, request: RestoreBackup, empty: Container[TopicId] = ()) 
 
     `empty` has the topics that the restore may replace or leave beside its own.
     """
-    _check_level(image, BACKUP, "a restore")
-    if request.skips_users or request.skips_acls:
-        _check_level(image, SELECTIVE_RESTORES, "a restore without users or ACLs")
     _check_names(request)
     _check_configs(request)
 
@@ -92,7 +87,7 @@ def check(image: Image, request: RestoreBackup, empty: Container[TopicId] = ()) 
     in_the_way = [
         each.name
         for each in sliced(must_be_empty(image, request))
-        if each.topic_id not in empty or not replaced_topics.may_hold(image, each)
+        if each.topic_id not in empty or not replaced_topics.may_hold(each)
     ]
     # The registry's topic cannot simply be deleted, so it has its own advice.
     others = [name for name in in_the_way if name != SCHEMAS_TOPIC]
@@ -110,19 +105,6 @@ def check(image: Image, request: RestoreBackup, empty: Container[TopicId] = ()) 
         raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, text)
     if in_the_way:
         raise ApiError(ErrorCode.TOPIC_ALREADY_EXISTS, _SCHEMAS_EXIST)
-
-
-def check_quotas(image: Image, saved: Image) -> None:
-    """Raise ApiError if a restore of everything would end with a quota that the cluster cannot take. May pause."""
-    for key in {key for quotas in sliced(saved.client_quotas.values()) for key in quotas}:
-        if why := why_not_yet(key, image.feature_level):
-            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, f"this cluster cannot take the backup's quotas. {why}")
-
-
-def _check_level(image: Image, level: int, what: str) -> None:
-    if image.feature_level < level:
-        text = f"{what} needs feature level {level}, and the cluster has {image.feature_level}; run rk cluster upgrade"
-        raise ApiError(ErrorCode.UNSUPPORTED_VERSION, text)
 
 
 def _check_names(request: RestoreBackup) -> None:

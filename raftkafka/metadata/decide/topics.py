@@ -21,7 +21,7 @@ from raftkafka.metadata.decide.sized_defaults import follows_factor
 from raftkafka.metadata.decide.tiered_configs import why_not_tiered
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.placement import EQUAL_SHARES, RandomSource, Shares, place
-from raftkafka.metadata.topic_configs import spelled, why_invalid, why_not_together, why_not_yet
+from raftkafka.metadata.topic_configs import spelled, why_invalid, why_not_together
 from raftkafka.model.api import topics as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, NodeId, TopicId
@@ -158,7 +158,7 @@ class _Creation:
         topic = with_defaults(self.image, topic)
         partitions = _assigned(self.image, topic) if topic.assignments else self._placed(topic)
         self._check_room(len(partitions), len(partitions[0]))
-        configs = _valid_configs(topic, self.image.feature_level)
+        configs = _valid_configs(topic)
         if why := why_not_schedule(self.image, topic.name, configs):
             raise ApiError(ErrorCode.INVALID_CONFIG, why)
         if self.settings and (why := why_not_tiered(self.image, self.settings, topic.name, configs)):
@@ -253,7 +253,7 @@ def _assigned(image: Image, topic: api.NewTopic) -> tuple[tuple[NodeId, ...], ..
     return tuple([replicas for _, replicas in sliced(sorted(partitions.items()))])
 
 
-def _valid_configs(topic: api.NewTopic, level: int) -> dict[str, str]:
+def _valid_configs(topic: api.NewTopic) -> dict[str, str]:
     configs: dict[str, str] = {}
     for key, value in topic.configs:
         if value is None:
@@ -262,10 +262,10 @@ def _valid_configs(topic: api.NewTopic, level: int) -> dict[str, str]:
         if wrong is not None:
             raise ApiError(ErrorCode.INVALID_CONFIG, wrong)
         configs[key] = value
-    conflict = why_not_together(configs) or why_not_yet(configs, level)
+    conflict = why_not_together(configs)
     if conflict is not None:
         raise ApiError(ErrorCode.INVALID_CONFIG, conflict)
-    return spelled(configs, level)
+    return spelled(configs)
 
 
 def _created(image: Image, answer: api.CreatedTopic) -> api.CreatedTopic:

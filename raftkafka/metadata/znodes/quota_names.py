@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from raftkafka.metadata.quotas import keys_at
+from raftkafka.metadata.quotas import CONSUMER_BYTE_RATE, PRODUCER_BYTE_RATE, REQUEST_PERCENTAGE
 from raftkafka.metadata.znodes import formats
 from raftkafka.metadata.znodes.kafka_znodes import QUOTA_NAMES_LEVEL
 from raftkafka.metadata.znodes.tree import Znode, path_of
@@ -22,6 +22,8 @@ if TYPE_CHECKING:
     from raftkafka.metadata.applying.draft import Draft
 
 _DIRECTORIES: Final = ("/config/clients/", "/config/users/")
+_QUOTAS: Final = (PRODUCER_BYTE_RATE, CONSUMER_BYTE_RATE, REQUEST_PERCENTAGE)
+"""The quotas of that level. Later ones must not change how an old entry of the journal applies."""
 
 
 def level_raised(draft: Draft, before: int) -> None:
@@ -49,8 +51,7 @@ def _copy(draft: Draft, path: str, named: str) -> None:
         return
     if node.acl != OPEN_ACL:  # keep a restrictive ACL
         tree.set_acl(named, there, replace(there, acl=node.acl))
-    quotas = keys_at(QUOTA_NAMES_LEVEL)  # Later keys must not change how an old entry of the journal applies.
-    configs = {key: value for key, value in _configs(there).items() if key not in quotas} | _configs(node)
+    configs = {key: value for key, value in _configs(there).items() if key not in _QUOTAS} | _configs(node)
     tree.write(named, formats.configs(configs), index, now)
 
 

@@ -233,7 +233,7 @@ class RestoreBackup(Request["RestoreBackupResponse"]):
     Without a `topic`, everything is restored into an empty cluster. A topic gets `new_name` if that is set. The client chooses
     `restore_id`, so the request may be repeated. With `is_plan`, nothing changes. `configs` replace those of the restored
     topics. `allows_partial` accepts a partial restore point, and the loss of what damaged objects have.
-    `skips_users` and `skips_acls` leave these out of a restore of everything, and need feature level 15. What was revoked after
+    `skips_users` and `skips_acls` leave these out of a restore of everything. What was revoked after
     the restore point is left out too, unless the request `includes_revoked`.
     """
 

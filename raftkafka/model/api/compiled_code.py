@@ -39,6 +39,6 @@ class CompiledCode:
 
 @frozen
 class DescribeCompiledCodeResponse(Response):
-    """Omits nodes that are fenced, do not answer in time, or run a release without this API."""
+    """Omits nodes that are fenced or do not answer in time."""
 
     nodes: tuple[CompiledCode, ...] = ()

@@ -28,10 +28,10 @@ class Envelope(Request["EnvelopeResponse"]):
     `principal` is the name of the user, followed by its other spellings. `request_data` is the CBOR array `[body,
     records]` of a request with the key `request_api_key`.
 
-    An error frame with UNSUPPORTED_VERSION (an earlier release) or SECURITY_DISABLED (no authorizer) means that the
-    controller cannot check rights. The broker then checks them itself and sends the permitted part without an envelope.
+    An error frame with SECURITY_DISABLED means that the controller has no authorizer, and cannot check rights.
+    The broker then checks them itself and sends the permitted part without an envelope.
 
-    From feature level 16, `metering` and `client_id` let the controller apply the client's quota. Such a request always
+    `metering` and `client_id` let the controller apply the client's quota. Such a request always
     needs an envelope, so `skips_rights` marks one that the broker would otherwise send without it.
     """
 

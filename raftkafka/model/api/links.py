@@ -1,5 +1,5 @@
 """Links, which make this cluster follow another one: CheckLink, CreateLink, AlterLink, DeleteLink, DescribeLinks and
-PromoteLink. The controller serves them from feature level 8 on. Repeating any of them is harmless.
+PromoteLink. The controller serves them. Repeating any of them is harmless.
 """
 
 from __future__ import annotations
@@ -235,7 +235,7 @@ class MirrorState(IntEnum):
 
 @frozen
 class DescribeLinks(Request["DescribeLinksResponse"]):
-    """Without a `name`, it describes all links. `include_notes` needs feature level 11."""
+    """Without a `name`, it describes all links."""
 
     api_key: ClassVar[int] = 10_015
     facts = Facts(

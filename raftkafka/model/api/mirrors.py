@@ -47,7 +47,7 @@ class LedMirror:
     """A leader's report on a mirrored partition. `mirror_epoch` is the version of the topic's mark that the leader acts
     on. `is_verified` means that the source is known to continue this log, and `divergence` says why it does not.
     `problem` is the last passing failure. Without `final`, `log_start_offset` is the lowest among the in-sync replicas.
-    With `misses_tombstones`, from feature level 11 on, the leader waits until the topic's mark says so too.
+    With `misses_tombstones`, the leader waits until the topic's mark says so too.
     """
 
     topic_id: TopicId

@@ -53,7 +53,7 @@ class NodeTrust:
 
 @frozen
 class CheckNodeFilesResponse(Response):
-    """Omits nodes that are fenced or run a release without this API. Only another node is told `trust`."""
+    """Omits nodes that are fenced. Only another node is told `trust`."""
 
     problems: tuple[FileProblem, ...] = ()
     silent: tuple[NodeId, ...] = ()

@@ -43,7 +43,7 @@ class NodeProblem:
 
 @frozen
 class DescribeProblemsResponse(Response):
-    """Omits other nodes that are fenced or run a release without this API. The `silent` nodes have not answered."""
+    """Omits other nodes that are fenced. The `silent` nodes have not answered."""
 
     problems: tuple[NodeProblem, ...] = ()
     silent: tuple[NodeId, ...] = ()

@@ -43,7 +43,7 @@ class RecordState(IntEnum):
 class ShareStateRow:
     """Without a `claim`, the leader asks for the state and a new claim, which voids all earlier ones. With a claim, it
     stores `snapshot`, unless the coordinator has this `number` or a higher one. A row with a claim and no snapshot only
-    checks the claim. From feature level 10, a row may have a `base`: `snapshot` then holds only what has changed since
+    checks the claim. A row may have a `base`: `snapshot` then holds only what has changed since
     the state with that number.
     """
 
@@ -104,7 +104,7 @@ class SharePlace:
 class DescribeSharePartitions(Request["DescribeSharePartitionsResponse"]):
     """Sent to the partitions' leader. Without `include_records`, it gives only the two ends of each log.
 
-    `include_account` adds the last four fields of each partition to its records. Only a cluster at feature level 10 takes it.
+    `include_account` adds the last four fields of each partition to its records.
     """
 
     api_key: ClassVar[int] = 10_010

@@ -16,7 +16,6 @@ from raftkafka.client.admin.asked_topics import AskedTopics
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.client.admin.refusals import check
 from raftkafka.client.types import TopicPartition
-from raftkafka.model import features
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.configs import ConfigSource, DescribedConfig, ResourceType
 from raftkafka.model.api.links import MirrorState
@@ -52,7 +51,6 @@ class State:
     """`contents.acls` is None if the cluster has no authorizer. `held` says why a topic cannot be changed now."""
 
     contents: Contents
-    feature_level: int
     brokers: tuple[int, ...] = ()
     held: Mapping[str, str]
     asked: AskedTopics = field(default_factory=AskedTopics)
@@ -63,7 +61,7 @@ async def state_of(admin: Admin, scope: Scope) -> State:
     try:
         cluster = await admin.describe_cluster()
         listed = await admin.list_config_resources([ResourceType.TOPIC, ResourceType.GROUP])
-        held = await _held(admin, cluster.feature_level)
+        held = await _held(admin)
         topics = [each.name for each in listed if each.type is ResourceType.TOPIC and each.name not in INTERNAL_TOPICS]
         groups = [each.name for each in listed if each.type is ResourceType.GROUP]
         of_groups = await _own_configs(admin, ResourceType.GROUP, scope.among("groups", groups))
@@ -83,17 +81,15 @@ async def state_of(admin: Admin, scope: Scope) -> State:
             raise ApiError(error.code, _RIGHTS if scope == WHOLE_CLUSTER else _RIGHTS_IN_SCOPE) from error
         raise
     brokers = tuple([each.node_id for each in cluster.brokers])
-    return State(
-        contents=contents, feature_level=cluster.feature_level, brokers=brokers, held=held, asked=AskedTopics(described)
-    )
+    return State(contents=contents, brokers=brokers, held=held, asked=AskedTopics(described))
 
 
-async def _held(admin: Admin, feature_level: int) -> dict[str, str]:
+async def _held(admin: Admin) -> dict[str, str]:
     held: dict[str, str] = {}
-    for link in await admin.describe_links() if feature_level >= features.LINKS else ():
+    for link in await admin.describe_links():
         mirrored = [each.name for each in link.topics if each.state is not MirrorState.PROMOTED]
         held |= dict.fromkeys(mirrored, f"link {link.name} mirrors it")
-    restore = (await admin.describe_backup()).restore if feature_level >= features.BACKUP else None
+    restore = (await admin.describe_backup()).restore
     if restore is not None and restore.state is RestoreState.RUNNING:
         if not restore.new_name:
             raise RaftKafkaError(

@@ -52,14 +52,14 @@ KEYS: Final = (
         "replica.leader_throttled_rate",
         integer(1, INT64_MAX),
         "bytes per second that a leader sends to out-of-sync followers; applies to a topic's `leader.replication.throttled.replicas`",
-        dynamic_from=1,
+        is_dynamic=True,
     ),
     row(
         "follower.replication.throttled.rate",
         "replica.follower_throttled_rate",
         integer(1, INT64_MAX),
         "bytes per second that an out-of-sync follower fetches; applies to a topic's `follower.replication.throttled.replicas`",
-        dynamic_from=1,
+        is_dynamic=True,
     ),
     # The controller
     row(

@@ -106,10 +106,10 @@ KEYS: Final = (
             parse=parse,
             ours=ours,
             is_lenient=not ours,
-            dynamic_from=dynamic_from,
+            is_dynamic=is_dynamic,
             meaning=meaning,
         )
-        for name, field, parse, meaning, ours, dynamic_from in share_groups.ROWS
+        for name, field, parse, meaning, ours, is_dynamic in share_groups.ROWS
     ],
     row(
         "offsets.retention.minutes",

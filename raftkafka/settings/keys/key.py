@@ -29,8 +29,8 @@ class Key:
     parse: Parser
     ours: bool = False
     is_lenient: bool = False
-    dynamic_from: int | None = None
-    """The feature level from which the key may change while nodes run, or None. An older node would refuse the command.
+    is_dynamic: bool = False
+    """The key may change while nodes run. An older node would refuse a further such key: see `commands.level_of`.
 
     Only a setting that is read on every use may be dynamic: any other would not take effect until a restart.
     """
@@ -42,10 +42,6 @@ class Key:
         return attrgetter(f"{self.section}.{self.field}".lstrip("."))(settings)
 
 
-def row(
-    name: str, target: str, parse: Parser, meaning: str, *, ours: bool = False, dynamic_from: int | None = None
-) -> Key:
+def row(name: str, target: str, parse: Parser, meaning: str, *, ours: bool = False, is_dynamic: bool = False) -> Key:
     section, _, field = target.rpartition(".")
-    return Key(
-        name=name, section=section, field=field, parse=parse, ours=ours, dynamic_from=dynamic_from, meaning=meaning
-    )
+    return Key(name=name, section=section, field=field, parse=parse, ours=ours, is_dynamic=is_dynamic, meaning=meaning)

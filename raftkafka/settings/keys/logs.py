@@ -27,7 +27,7 @@ KEYS: Final = (
         "log.cleaner_dedupe_buffer_bytes",
         integer(1 << 20, INT64_MAX),
         "memory for the keys of one compaction pass, each its length plus 48 bytes; keys that do not fit wait for the next pass",
-        dynamic_from=1,
+        is_dynamic=True,
     ),
     *defaults_of("delete.retention.ms", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "max.compaction.lag.ms"),
     *defaults_of("index.interval.bytes", "segment.index.bytes", "max.message.bytes", "compression.type"),
@@ -74,7 +74,7 @@ KEYS: Final = (
         "log.producer_id_expiration_ms",
         MS,
         "idle time after which a partition drops the state of an idempotent producer",
-        dynamic_from=1,
+        is_dynamic=True,
     ),
     row(
         "producer.id.expiration.check.interval.ms",

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.model.features import DYNAMIC_LIMITS
 from raftkafka.settings import parsers
 from raftkafka.settings.address_limits import address_limits
 from raftkafka.settings.keys.key import COUNT, MS, row
@@ -136,28 +135,28 @@ KEYS: Final = (
         "network.connection_creation_rate",
         integer(0),
         "maximum new connections per second on each listener; if there are several, the inter-broker listener is exempt",
-        dynamic_from=DYNAMIC_LIMITS,
+        is_dynamic=True,
     ),
     row(
         "max.connections",
         "network.connections_max",
         integer(0),
         "maximum number of client connections to this node",
-        dynamic_from=DYNAMIC_LIMITS,
+        is_dynamic=True,
     ),
     row(
         "max.connections.per.ip",
         "network.connections_per_ip_max",
         integer(0),
         "maximum number of client connections from one address; 0 admits only the addresses of the overrides",
-        dynamic_from=DYNAMIC_LIMITS,
+        is_dynamic=True,
     ),
     row(
         "max.connections.per.ip.overrides",
         "network.connections_per_ip_overrides",
         address_limits,
         "other maximums for some addresses or host names, such as `192.0.2.7:100,[2001:db8::7]:0`",
-        dynamic_from=DYNAMIC_LIMITS,
+        is_dynamic=True,
     ),
     row(
         "connections.max.idle.ms",

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from raftkafka.model.features import DYNAMIC_LIMITS
 from raftkafka.settings.parsers import Parser, boolean, integer
 
 DELIVERIES_MAX: Final = 1_000
@@ -26,7 +25,7 @@ class Row(NamedTuple):
     parse: Parser
     meaning: str
     ours: bool = False
-    dynamic_from: int | None = None
+    is_dynamic: bool = False
 
 
 def _row(name: str, parse: Parser, meaning: str) -> Row:
@@ -98,13 +97,13 @@ ROWS: Final = (
         "dead_letter_prefix",
         str,
         "prefix that the name of a dead-letter topic must have; empty: any name",
-        dynamic_from=DYNAMIC_LIMITS,
+        is_dynamic=True,
     ),
     Row(
         "errors.deadletterqueue.auto.create.topics.enable",
         "creates_dead_letter_topics",
         boolean,
         "create a group's dead-letter topic when the first letter is due",
-        dynamic_from=DYNAMIC_LIMITS,
+        is_dynamic=True,
     ),
 )

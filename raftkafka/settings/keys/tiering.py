@@ -11,7 +11,6 @@ from dataclasses import replace
 from typing import Final
 
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.features import SCHEDULES, TIERING
 from raftkafka.settings.keys.key import MS, Key, row
 from raftkafka.settings.keys.topic_defaults import defaults_of
 from raftkafka.settings.parsers import INT64_MAX, Parser, boolean, integer, path, word
@@ -54,9 +53,9 @@ def _ours(name: str, field: str, parse: Parser, meaning: str) -> Key:
     return row(name, f"object_store.{field}", parse, meaning, ours=True)
 
 
-def _kafkas(name: str, target: str, parse: Parser, meaning: str, *, dynamic_from: int | None = None) -> Key:
+def _kafkas(name: str, target: str, parse: Parser, meaning: str, *, is_dynamic: bool = False) -> Key:
     """A key of Kafka. Earlier releases accepted any value for it, so an invalid one is only a warning."""
-    return replace(row(name, target, parse, meaning, dynamic_from=dynamic_from), is_lenient=True)
+    return replace(row(name, target, parse, meaning, is_dynamic=is_dynamic), is_lenient=True)
 
 
 KEYS: Final = (
@@ -115,7 +114,7 @@ KEYS: Final = (
             _TAKEOVER,
             "`adopt:TOKEN` takes over with that cluster's history, `keep:TOKEN` with this one's",
         ),
-        dynamic_from=SCHEDULES,
+        is_dynamic=True,
         is_cluster_wide=True,
     ),
     # The backup
@@ -152,14 +151,14 @@ KEYS: Final = (
         "log.remote_copy_bytes_per_s",
         _RATE,
         "limit of a node's uploads",
-        dynamic_from=TIERING,
+        is_dynamic=True,
     ),
     _kafkas(
         "remote.log.manager.fetch.max.bytes.per.second",
         "log.remote_fetch_bytes_per_s",
         _RATE,
         "limit of a node's downloads",
-        dynamic_from=TIERING,
+        is_dynamic=True,
     ),
 )
 

@@ -30,7 +30,7 @@ def _keys(config: TopicConfig, broker: BrokerKey) -> Iterator[Key]:
         field=config.field,
         parse=_parser(config, broker),
         is_lenient=broker.is_lenient,
-        dynamic_from=config.since_level if broker.is_dynamic else None,
+        is_dynamic=broker.is_dynamic,
         is_cluster_wide=broker.is_cluster_wide,
         meaning=config.meaning,
     )

@@ -10,7 +10,6 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Final, TypeVar
 
-from raftkafka.model.features import SUPPORTED, TIERING
 from raftkafka.settings.topics.declaration import TopicConfig, declared_in, text_of
 from raftkafka.settings.topics.others import NOT_STORED, STORED_WITHOUT_EFFECT, UNTYPED, TopicValues
 
@@ -27,15 +26,17 @@ def by_name(configs: Iterable[TopicConfig]) -> dict[str, TopicConfig]:
             raise ValueError(f"topic config {config.name} has no description")
         if config.default and (expected := config.accepted.check(config.default)):
             raise ValueError(f"topic config {config.name} refuses its own default: {expected}")
-        if not SUPPORTED.lowest <= config.since_level <= SUPPORTED.highest:
-            raise ValueError(f"topic config {config.name} needs feature level {config.since_level}, which is unknown")
         table[config.name] = config
     return table
 
 
+def _is_of_tiering(name: str) -> bool:
+    return name.startswith(("local.", "remote."))
+
+
 def _place(config: TopicConfig) -> tuple[bool, str]:
     """The order of DescribeConfigs: by name and tiering last, except that `follower.*` comes before `flush.*`."""
-    return config.since_level == TIERING, config.name.replace("follower.", "file.follower.")
+    return _is_of_tiering(config.name), config.name.replace("follower.", "file.follower.")
 
 
 _TYPED: Final = tuple(declared_in(TopicValues))
@@ -50,6 +51,7 @@ TOPIC_CONFIGS: Final[Mapping[str, TopicConfig]] = {
     name: config for name, config in ALL_CONFIGS.items() if name not in WITHOUT_EFFECT
 }
 """The configs that the metadata stores."""
+TIERING_CONFIGS: Final = frozenset(filter(_is_of_tiering, TOPIC_CONFIGS))
 
 
 def overridden(broker: _Values, topic: Mapping[str, str]) -> _Values:

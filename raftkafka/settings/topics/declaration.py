@@ -37,7 +37,7 @@ class BrokerKey:
 
 @frozen
 class TopicConfig:
-    """Everything that is known of one topic config."""
+    """Everything that is known of one topic config. An older node would refuse a new one: see `commands.level_of`."""
 
     name: str
     accepted: Accepted[Any]
@@ -50,11 +50,6 @@ class TopicConfig:
     broker: BrokerKey | None = None
     field: str = ""
     """The field of `LogSettings` that holds the broker's value, if there is one."""
-    since_level: int
-    """Below this feature level only the default is accepted, and it is not stored: older nodes would refuse the command.
-
-    For the same reason, the broker key is not dynamic below it. A new config needs a new level.
-    """
     mirror_inherits: bool = False
     """If the source's brokers have another default than ours, a link sets their value on the mirror.
 
@@ -78,7 +73,6 @@ def typed(
     default: _T,
     meaning: str,
     broker: BrokerKey | None,
-    since_level: int,
     mirror_inherits: bool,
 ) -> _T:
     """Declare a topic config as the field of a dataclass."""
@@ -88,21 +82,20 @@ def typed(
         default=text_of(default),
         meaning=meaning,
         broker=broker,
-        since_level=since_level,
         mirror_inherits=mirror_inherits,
     )
     return field(default=default, metadata={_DECLARATION: config})
 
 
-def untyped(name: str, accepted: Accepted[_T], *, default: _T, meaning: str, since_level: int) -> TopicConfig:
+def untyped(name: str, accepted: Accepted[_T], *, default: _T, meaning: str) -> TopicConfig:
     """Declare a topic config without a broker key, whose users read its text from the topic's metadata."""
-    return TopicConfig(name=name, accepted=accepted, default=text_of(default), meaning=meaning, since_level=since_level)
+    return TopicConfig(name=name, accepted=accepted, default=text_of(default), meaning=meaning)
 
 
 def ignored(name: str, accepted: Accepted[_T], *, default: _T | None, why: str) -> TopicConfig:
     """Declare a topic config that is accepted, but has no effect."""
     text = "" if default is None else text_of(default)
-    return TopicConfig(name=name, accepted=accepted, default=text, why_ignored=why, since_level=1)
+    return TopicConfig(name=name, accepted=accepted, default=text, why_ignored=why)
 
 
 def declared_in(values: type[Any]) -> Iterator[TopicConfig]:

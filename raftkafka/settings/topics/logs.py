@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.model.features import SCHEDULES, TIERING
 from raftkafka.model.frozen import frozen
 from raftkafka.model.schedules import TARGET_CONFIG
 from raftkafka.settings.topics.accepted import CLEANUP_POLICY, INT64_MAX, RATIO, TOPIC_NAME, int32, int64, one_of
@@ -30,7 +29,6 @@ class LogValues:
         default=1 << 30,
         meaning="size at which a segment is closed",
         broker=BrokerKey(name="log.segment.bytes", lowest=14),
-        since_level=1,
         mirror_inherits=False,
     )
     segment_ms: int = typed(
@@ -39,7 +37,6 @@ class LogValues:
         default=168 * 3_600_000,
         meaning="age at which a segment is closed",
         broker=BrokerKey(name="log.roll.ms", coarser=("log.roll.hours",)),
-        since_level=1,
         mirror_inherits=False,
     )
     segment_jitter_ms: int = typed(
@@ -48,7 +45,6 @@ class LogValues:
         default=0,
         meaning="maximum jitter subtracted from `log.roll.ms`, so that segments do not all roll at once",
         broker=BrokerKey(name="log.roll.jitter.ms", coarser=("log.roll.jitter.hours",)),
-        since_level=1,
         mirror_inherits=False,
     )
     index_interval_bytes: int = typed(
@@ -57,7 +53,6 @@ class LogValues:
         default=4096,
         meaning="bytes of log between two index entries",
         broker=BrokerKey(name="log.index.interval.bytes"),
-        since_level=1,
         mirror_inherits=False,
     )
     index_size_max_bytes: int = typed(
@@ -66,7 +61,6 @@ class LogValues:
         default=10 << 20,
         meaning="maximum size of an index file",
         broker=BrokerKey(name="log.index.size.max.bytes"),
-        since_level=1,
         mirror_inherits=False,
     )
 
@@ -80,7 +74,6 @@ class LogValues:
         broker=BrokerKey(
             name="log.retention.ms", coarser=("log.retention.minutes", "log.retention.hours"), refuses_zero=True
         ),
-        since_level=1,
         mirror_inherits=True,
     )
     retention_bytes: int = typed(
@@ -89,7 +82,6 @@ class LogValues:
         default=-1,
         meaning="bytes to retain per partition; -1: no limit",
         broker=BrokerKey(name="log.retention.bytes"),
-        since_level=1,
         mirror_inherits=True,
     )
     cleanup_policy: str = typed(
@@ -98,7 +90,6 @@ class LogValues:
         default="delete",
         meaning="`delete` old segments, `compact` to the last record of each key, or `compact,delete`",
         broker=BrokerKey(name="log.cleanup.policy"),
-        since_level=1,
         mirror_inherits=True,
     )
     delete_retention_ms: int = typed(
@@ -107,7 +98,6 @@ class LogValues:
         default=86_400_000,
         meaning="how long a tombstone is kept after its first compaction",
         broker=BrokerKey(name="log.cleaner.delete.retention.ms"),
-        since_level=1,
         mirror_inherits=True,
     )
     min_cleanable_dirty_ratio: float = typed(
@@ -116,7 +106,6 @@ class LogValues:
         default=0.5,
         meaning="fraction of a log that must be uncompacted before compaction starts",
         broker=BrokerKey(name="log.cleaner.min.cleanable.ratio"),
-        since_level=1,
         mirror_inherits=False,
     )
     min_compaction_lag_ms: int = typed(
@@ -125,7 +114,6 @@ class LogValues:
         default=0,
         meaning="minimum age of a record before compaction may remove it",
         broker=BrokerKey(name="log.cleaner.min.compaction.lag.ms"),
-        since_level=1,
         mirror_inherits=True,
     )
     max_compaction_lag_ms: int = typed(
@@ -134,7 +122,6 @@ class LogValues:
         default=INT64_MAX,
         meaning="age at which a record is compacted regardless of `log.cleaner.min.cleanable.ratio`",
         broker=BrokerKey(name="log.cleaner.max.compaction.lag.ms"),
-        since_level=1,
         mirror_inherits=True,
     )
 
@@ -146,7 +133,6 @@ class LogValues:
         default=1_048_588,
         meaning="maximum size of a record batch",
         broker=BrokerKey(name="message.max.bytes"),
-        since_level=1,
         mirror_inherits=True,
     )
     timestamp_type: str = typed(
@@ -155,7 +141,6 @@ class LogValues:
         default="CreateTime",
         meaning="source of record timestamps: `CreateTime` (producer) or `LogAppendTime` (broker)",
         broker=BrokerKey(name="log.message.timestamp.type"),
-        since_level=1,
         mirror_inherits=True,
     )
     timestamp_before_max_ms: int = typed(
@@ -164,7 +149,6 @@ class LogValues:
         default=INT64_MAX,
         meaning="how far a record's timestamp may be behind the broker's clock; older records get INVALID_TIMESTAMP",
         broker=BrokerKey(name="log.message.timestamp.before.max.ms"),
-        since_level=1,
         mirror_inherits=True,
     )
     timestamp_after_max_ms: int = typed(
@@ -173,7 +157,6 @@ class LogValues:
         default=3_600_000,
         meaning="how far a record's timestamp may be ahead of the broker's clock",
         broker=BrokerKey(name="log.message.timestamp.after.max.ms"),
-        since_level=1,
         mirror_inherits=True,
     )
     flush_messages: int = typed(
@@ -182,7 +165,6 @@ class LogValues:
         default=INT64_MAX,
         meaning="number of records not yet fsynced at which a replica fsyncs its log before it acknowledges",
         broker=BrokerKey(name="log.flush.interval.messages", is_dynamic=False, is_lenient=True),
-        since_level=1,
         mirror_inherits=False,
     )
     # `log.flush.interval.ms` supplies the value only if it is set, because its own default is that of a flush policy.
@@ -192,7 +174,6 @@ class LogValues:
         default=INT64_MAX,
         meaning="time after which a replica fsyncs a record",
         broker=None,
-        since_level=1,
         mirror_inherits=False,
     )
 
@@ -204,7 +185,6 @@ class LogValues:
         default="",
         meaning="makes a new topic a schedule, whose records are delivered to this topic when they are due",
         broker=None,
-        since_level=SCHEDULES,
         mirror_inherits=False,
     )
 
@@ -216,7 +196,6 @@ class LogValues:
         default=-2,
         meaning=_LOCAL_RETENTION,
         broker=BrokerKey(name="log.local.retention.ms", is_lenient=True),
-        since_level=TIERING,
         mirror_inherits=False,
     )
     local_retention_bytes: int = typed(
@@ -225,7 +204,6 @@ class LogValues:
         default=-2,
         meaning=_LOCAL_RETENTION,
         broker=BrokerKey(name="log.local.retention.bytes", is_lenient=True),
-        since_level=TIERING,
         mirror_inherits=False,
     )
     copy_lag_ms: int = typed(
@@ -234,7 +212,6 @@ class LogValues:
         default=0,
         meaning=_COPY_LAG,
         broker=BrokerKey(name="log.remote.copy.lag.ms", is_lenient=True),
-        since_level=TIERING,
         mirror_inherits=False,
     )
     copy_lag_bytes: int = typed(
@@ -243,6 +220,5 @@ class LogValues:
         default=-1,
         meaning=_COPY_LAG,
         broker=BrokerKey(name="log.remote.copy.lag.bytes", is_lenient=True),
-        since_level=TIERING,
         mirror_inherits=False,
     )

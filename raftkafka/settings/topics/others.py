@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.model.features import SHARE_GROUPS, TIERING
 from raftkafka.model.frozen import frozen
 from raftkafka.model.tiers import TIERED_CONFIG
 from raftkafka.settings.topics.accepted import BOOLEAN, INT64_MAX, REPLICAS, VERSION, int32, int64, one_of, only
@@ -24,7 +23,6 @@ class TopicValues(LogValues):
         default="producer",
         meaning="codec of stored batches; `producer` keeps the producer's codec; other values cost broker CPU time for each batch",
         broker=BrokerKey(name="compression.type"),
-        since_level=1,
         mirror_inherits=True,
     )
     timestamp_difference_max_ms: int = typed(
@@ -33,7 +31,6 @@ class TopicValues(LogValues):
         default=INT64_MAX,
         meaning="older setting that limits timestamps in both directions; the smaller limit applies",
         broker=BrokerKey(name="log.message.timestamp.difference.max.ms"),
-        since_level=1,
         mirror_inherits=True,
     )
 
@@ -45,7 +42,6 @@ class TopicValues(LogValues):
         default=1,
         meaning="minimum number of in-sync replicas for a write with acks=all; if no broker sets it, 2 with three or more brokers",
         broker=BrokerKey(name="min.insync.replicas", is_cluster_wide=True),
-        since_level=1,
         mirror_inherits=False,
     )
     unclean_leader_election_enable: bool = typed(
@@ -54,7 +50,6 @@ class TopicValues(LogValues):
         default=False,
         meaning="allow a replica to become leader even if it lacks acknowledged records",
         broker=BrokerKey(name="unclean.leader.election.enable", is_cluster_wide=True),
-        since_level=1,
         mirror_inherits=False,
     )
 
@@ -62,32 +57,17 @@ class TopicValues(LogValues):
 _THROTTLED: Final = "replicas whose replication is throttled, as partition:broker,...; `*` for all"
 
 UNTYPED: Final = (
-    untyped("leader.replication.throttled.replicas", REPLICAS, default="", meaning=_THROTTLED, since_level=1),
-    untyped("follower.replication.throttled.replicas", REPLICAS, default="", meaning=_THROTTLED, since_level=1),
+    untyped("leader.replication.throttled.replicas", REPLICAS, default="", meaning=_THROTTLED),
+    untyped("follower.replication.throttled.replicas", REPLICAS, default="", meaning=_THROTTLED),
     untyped(
         "errors.deadletterqueue.group.enable",
         BOOLEAN,
         default=False,
         meaning="allow share groups to write their dead letters to this topic",
-        since_level=SHARE_GROUPS,
     ),
-    untyped(
-        TIERED_CONFIG, BOOLEAN, default=False, meaning="upload closed segments to the object store", since_level=TIERING
-    ),
-    untyped(
-        "remote.log.copy.disable",
-        BOOLEAN,
-        default=False,
-        meaning="pause uploads and local retention",
-        since_level=TIERING,
-    ),
-    untyped(
-        "remote.log.delete.on.disable",
-        BOOLEAN,
-        default=False,
-        meaning="allow switching tiering off",
-        since_level=TIERING,
-    ),
+    untyped(TIERED_CONFIG, BOOLEAN, default=False, meaning="upload closed segments to the object store"),
+    untyped("remote.log.copy.disable", BOOLEAN, default=False, meaning="pause uploads and local retention"),
+    untyped("remote.log.delete.on.disable", BOOLEAN, default=False, meaning="allow switching tiering off"),
 )
 
 STORED_WITHOUT_EFFECT: Final = (

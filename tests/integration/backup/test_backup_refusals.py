@@ -12,8 +12,6 @@ from raftkafka.broker.backup.controller import completeness
 from raftkafka.client import AclBinding, AclOperation, AclResourceType, Admin, ApiError, ErrorCode, TopicPartition
 from raftkafka.model.api.backup import BackupSource
 from raftkafka.model.backup import RestoreState
-from raftkafka.model.features import BACKUP, FeatureRange
-from raftkafka.node.lifecycle import Node
 from raftkafka.testing import Cluster
 from tests.support.backups import (
     assert_refused,
@@ -110,13 +108,6 @@ async def test_a_user_without_the_right_is_refused(tmp_path):
         for call in (admin.list_backups, admin.verify_backup):
             with pytest.raises(ApiError, match="lacks the right Alter"):
                 await call(source_in(tmp_path))
-
-
-async def test_a_lower_feature_level_is_refused(tmp_path, monkeypatch):
-    await saved_cluster(tmp_path)
-    monkeypatch.setitem(Node.__init__.__kwdefaults__, "features", FeatureRange(lowest=1, highest=BACKUP - 1))
-    async with Cluster() as new, Admin(new.bootstrap) as admin:
-        await assert_refused(admin, E.UNSUPPORTED_VERSION, "run rk cluster upgrade", source_in(tmp_path))
 
 
 async def test_one_of_several_clusters_must_be_chosen(tmp_path):

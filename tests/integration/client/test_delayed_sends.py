@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import re
 import shlex
-from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -17,12 +16,9 @@ from raftkafka.client import (
     Admin,
     ApiError,
     BlockingProducer,
-    ErrorCode,
     Producer,
     TransactionAbortedError,
 )
-from raftkafka.client.connection.router import Router
-from raftkafka.model.api.cluster import DescribeClusterResponse
 from raftkafka.testing import BlockingCluster, Cluster
 from tests.support.nodes.security import SECURE
 from tests.support.rk import rk_async
@@ -118,24 +114,6 @@ async def test_passing_errors_delay_the_schedule_and_lasting_ones_end_the_wait()
         async with Producer(cluster.bootstrap) as producer:
             await producer.send_and_wait("mails", b"sent", delay=0)
         assert await values_of(cluster, 1) == [b"sent"]
-
-
-async def test_a_cluster_that_cannot_deliver_gets_neither_a_schedule_nor_a_record(monkeypatch):
-    ask_any = Router.ask_any
-
-    async def of_older_cluster(router, request, *, timeout_s):
-        response = await ask_any(router, request, timeout_s=timeout_s)
-        return replace(response, feature_level=16) if isinstance(response, DescribeClusterResponse) else response
-
-    async with Cluster(topics=["mails"]) as cluster, Producer(cluster.bootstrap) as producer:
-        with monkeypatch.context() as patch:
-            patch.setattr(Router, "ask_any", of_older_cluster)
-            with pytest.raises(ApiError, match="needs feature level 17, and the cluster has 16") as raised:
-                await producer.send_and_wait("mails", b"refused", delay=0)
-        assert raised.value.code is ErrorCode.UNSUPPORTED_VERSION
-        assert await topics_of(cluster) == {"mails": 1}
-        await producer.send_and_wait("mails", b"upgraded", delay=0)
-        assert await values_of(cluster, 1) == [b"upgraded"]
 
 
 async def test_an_ordinary_topic_with_the_schedules_name_gets_no_record():

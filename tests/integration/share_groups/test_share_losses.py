@@ -9,7 +9,6 @@ import pytest
 
 from raftkafka.broker.shares import table
 from raftkafka.client import Admin, NewPartitions, Producer, TopicPartition
-from raftkafka.client.admin import share_groups
 from raftkafka.model.api.groups import DeleteGroups
 from raftkafka.model.api.share_fetch import CLOSE_EPOCH, RECORD_LIMIT
 from raftkafka.model.api.share_state import DescribeSharePartitions, SharePlace
@@ -291,14 +290,3 @@ async def test_a_new_leader_notices_the_losses_of_a_group_that_another_node_coor
         await admin.delete_records(dict.fromkeys(places, 2))
         await eventually(lambda: have_expired(6 - forgotten), "the leaders have counted the second records")
         assert [each.expired for each in (await admin.describe_share_partitions("g")).values()] == [2, 2, 2]
-
-
-async def test_a_client_asks_for_no_account_while_a_node_may_not_know_the_field(queue, monkeypatch):
-    await queue.put(numbered(1))
-    a = await queue.worker("a", EARLIEST)
-    await a.fetch()
-    await a.ack((0, 0, REJECT))
-    async with Admin(queue.cluster.bootstrap) as admin:
-        assert [each.given_up for each in (await admin.describe_share_partitions("g")).values()] == [1]
-        monkeypatch.setattr(share_groups, "SHARE_CHANGES", (await admin.describe_cluster()).feature_level + 1)
-        assert [each.given_up for each in (await admin.describe_share_partitions("g")).values()] == [0]

@@ -31,7 +31,7 @@ class ScriptedPeers:
         return await outcome if asyncio.isfuture(outcome) else outcome
 
 
-async def test_each_node_has_responded_is_silent_or_is_too_old():
+async def test_each_node_has_responded_or_is_silent():
     peers = ScriptedPeers(
         {
             6: RESPONSE,
@@ -45,7 +45,7 @@ async def test_each_node_has_responded_is_silent_or_is_too_old():
 
     answers = await ask_nodes(peers, peers.outcomes, REQUEST, timeout_s=TIMEOUT_S, purpose="test")
 
-    assert answers == Answers(responses={1: RESPONSE, 6: RESPONSE}, silent=(2, 3, 5), too_old=(4,))
+    assert answers == Answers(responses={1: RESPONSE, 6: RESPONSE}, silent=(2, 3, 4, 5))
     assert list(answers.responses) == [1, 6]
     assert peers.sent == [(node_id, REQUEST, TIMEOUT_S, "test") for node_id in range(1, 7)]
 
@@ -53,7 +53,7 @@ async def test_each_node_has_responded_is_silent_or_is_too_old():
 async def test_no_nodes_give_no_answers():
     answers = await ask_nodes(ScriptedPeers({}), [], REQUEST, timeout_s=TIMEOUT_S, purpose="test")
 
-    assert answers == Answers(responses={}, silent=(), too_old=())
+    assert answers == Answers(responses={}, silent=())
 
 
 async def test_all_nodes_are_asked_at_once_and_a_cancellation_reaches_them():

@@ -19,7 +19,6 @@ from raftkafka.model.api.share_state import (
 )
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import SHARE_GROUPS
 from raftkafka.model.rights import AclOperation
 from raftkafka.settings.values import Settings
 
@@ -31,11 +30,11 @@ def allows(context, operation, kind, name):
     return name == "own" or (name, operation) in (("seen", AclOperation.DESCRIBE), ("read", AclOperation.READ))
 
 
-def checked(request, proceed=lambda passed: response_of(type(passed))(), *, level=SHARE_GROUPS, context=None):
+def checked(request, proceed=lambda passed: response_of(type(passed))(), *, context=None):
     topics = {topic_id: SimpleNamespace(name=name) for name, topic_id in IDS.items()}
     access = Access(
         authorizer=SimpleNamespace(allows=allows, refused=lambda *arguments, api: None),
-        image=SimpleNamespace(feature_level=level, topic_ids=IDS, topics=topics),
+        image=SimpleNamespace(topic_ids=IDS, topics=topics),
         settings=Settings(),
         context=context or RequestContext(listener="", client_address=""),
         api="",
@@ -44,23 +43,21 @@ def checked(request, proceed=lambda passed: response_of(type(passed))(), *, leve
 
 
 @pytest.mark.parametrize(
-    ("group", "member", "topics", "level", "code"),
+    ("group", "member", "topics", "code"),
     [
-        ("own", "m", ("own", "seen"), SHARE_GROUPS, NONE),
-        ("own", "m", None, SHARE_GROUPS, NONE),
-        ("own", "m", ("own", "hidden"), SHARE_GROUPS, NO_TOPIC),
-        ("own", "m" * 37, ("hidden",), SHARE_GROUPS, ErrorCode.INVALID_REQUEST),
-        ("own", "m" * 36, ("hidden",), SHARE_GROUPS, NO_TOPIC),
-        ("own", "", ("hidden",), SHARE_GROUPS, ErrorCode.INVALID_REQUEST),
-        ("own", "", ("own",), SHARE_GROUPS - 1, NONE),  # with the rights, the handler reports the faults
-        ("own", "m", ("hidden",), SHARE_GROUPS - 1, ErrorCode.UNSUPPORTED_VERSION),
-        ("seen", "", ("hidden",), SHARE_GROUPS, NO_GROUP),
-        ("seen", "", ("hidden",), SHARE_GROUPS - 1, ErrorCode.UNSUPPORTED_VERSION),
+        ("own", "m", ("own", "seen"), NONE),
+        ("own", "m", None, NONE),
+        ("own", "m", ("own", "hidden"), NO_TOPIC),
+        ("own", "m" * 37, ("hidden",), ErrorCode.INVALID_REQUEST),
+        ("own", "m" * 36, ("hidden",), NO_TOPIC),
+        ("own", "", ("hidden",), ErrorCode.INVALID_REQUEST),
+        ("own", "", ("own",), NONE),  # with the rights, the handler reports the faults
+        ("seen", "", ("hidden",), NO_GROUP),
     ],
 )
-def test_a_heartbeat_is_checked_in_kafkas_order(group, member, topics, level, code):
+def test_a_heartbeat_is_checked_in_kafkas_order(group, member, topics, code):
     request = api.ShareGroupHeartbeat(group_id=group, member_id=member, member_epoch=0, subscribed_topic_names=topics)
-    assert checked(request, level=level).error_code is code
+    assert checked(request).error_code is code
 
 
 @pytest.mark.parametrize("kind", [ShareFetch, ShareAcknowledge])

@@ -1,9 +1,9 @@
-"""An image of the backup's feature level, in which a test begins restores."""
+"""An image in which a test begins restores."""
 
 from raftkafka.metadata.commands import CreateMirroredTopic, CreateTopic, InitializeCluster, SetRestore
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.backup import RESTORE_MARK, Restore, RestoreReport, RestoreState
-from raftkafka.model.features import BACKUP
+from raftkafka.model.features import SUPPORTED
 from tests.unit.metadata.clusters import Cluster
 
 
@@ -17,7 +17,7 @@ def create_marked(name):
     return CreateMirroredTopic(topic=topic, mirror=Mirror(link=RESTORE_MARK, source_topic_id=b"s" * 16))
 
 
-def new_cluster(*marked, level=BACKUP):
+def new_cluster(*marked, level=SUPPORTED.highest):
     """If topics are `marked`, the restore `first` is running."""
     cluster = Cluster()
     cluster.apply(InitializeCluster(cluster_id="c", feature_level=level))

@@ -4,13 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.metadata.commands import AlterTopicConfigs, ChangeKafkaNodes, CreateTopic, SetFeatureLevel, level_of
-from raftkafka.metadata.decide.configs import decide_alter_configs
 from raftkafka.metadata.topic_configs import spelled, why_invalid
-from raftkafka.metadata.znodes.commands import ChangeZnodes
-from raftkafka.model.api.configs import AlterableConfig, AlterConfigsResource, IncrementalAlterConfigs, ResourceType
-from raftkafka.model.errors import ErrorCode
-from raftkafka.model.zookeeper.ops import Multi
 
 
 @pytest.mark.parametrize(
@@ -88,36 +82,17 @@ def test_one_spelling_is_stored_and_nothing_without_effect():
         "compression.type": "zstd ",
         "remote.storage.enable": "false",
     }
-    assert spelled(given, 1) == {
+    assert spelled(given) == {
         "cleanup.policy": "compact,delete",
         "unclean.leader.election.enable": "true",
         "retention.ms": "5",
         "compression.type": "zstd",
+        "remote.storage.enable": "false",
     }
-    assert spelled({"retention.ms": None, "compression.zstd.level": None}, 1) == {"retention.ms": None}
+    assert spelled({"retention.ms": None, "compression.zstd.level": None}) == {"retention.ms": None}
 
 
-@pytest.mark.parametrize(("policy", "level"), [("", 4), (" ", 4), ("compact", 1)])
-def test_an_empty_cleanup_policy_needs_a_level_that_excludes_older_nodes(policy, level):
+@pytest.mark.parametrize("policy", ["", " "])
+def test_the_cleanup_policy_may_be_empty(policy):
     assert why_invalid("cleanup.policy", policy) is None
-    configs = spelled({"cleanup.policy": policy}, level)
-    create = CreateTopic(name="t", topic_id=bytes(16), partitions=((1,),), configs=configs)
-    alter = AlterTopicConfigs(topic_id=bytes(16), configs=configs)
-    through_zookeeper = ChangeKafkaNodes(change=ChangeZnodes(operation=Multi(operations=())), effects=(alter,))
-    assert [level_of(each) for each in (create, alter, through_zookeeper)] == [level] * 3
-
-
-@pytest.mark.parametrize(
-    ("level", "value", "stored"), [(6, "False", {}), (6, "true", None), (7, "TRUE", "true"), (7, "false", "false")]
-)
-def test_a_topic_takes_dead_letters_only_at_a_level_that_excludes_older_nodes(cluster, level, value, stored):
-    key = "errors.deadletterqueue.group.enable"
-    cluster.apply(SetFeatureLevel(level=level, replaces=1))
-    cluster.apply(CreateTopic(name="t", topic_id=b"t" * 16, partitions=((1,),), configs={}))
-    resource = AlterConfigsResource(
-        resource_type=ResourceType.TOPIC, resource_name="t", configs=(AlterableConfig(name=key, value=value),)
-    )
-    decision = decide_alter_configs(cluster.image, IncrementalAlterConfigs(resources=(resource,)))
-    [answer] = decision.respond(cluster.image).resources
-    assert answer.error_code is (ErrorCode.INVALID_CONFIG if stored is None else ErrorCode.NONE)
-    assert [each.configs for each in decision.commands] == ([{key: stored}] if stored else [])
+    assert spelled({"cleanup.policy": policy}) == {"cleanup.policy": ""}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from raftkafka.metadata.commands import AlterTopicConfigs, ChangeHead, InitializeCluster
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import TIERING
+from raftkafka.model.features import SUPPORTED
 from raftkafka.model.tiers import TIERED_CONFIG, HeadChange
 from tests.unit.metadata.clusters import Cluster
 
@@ -12,7 +12,7 @@ from tests.unit.metadata.clusters import Cluster
 class Tiered(Cluster):
     def __init__(self):
         super().__init__()
-        self.apply(InitializeCluster(cluster_id="c", feature_level=TIERING))
+        self.apply(InitializeCluster(cluster_id="c", feature_level=SUPPORTED.highest))
         for node_id in (1, 2):
             self.start(node_id)
         self.topic_id = self.create("t", (1, 2), (1, 2), configs={TIERED_CONFIG: "true"})

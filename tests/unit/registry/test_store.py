@@ -121,14 +121,6 @@ async def test_a_slow_write_shares_no_connection_to_the_leader():
     assert purposes.count(purposes[0]) == 1
 
 
-async def test_a_leader_of_an_older_release_is_named_as_the_cause():
-    async def request(*_, **__):
-        raise ApiError(ErrorCode.UNSUPPORTED_VERSION, "version 0 of API 10022 is not supported here")
-
-    with pytest.raises(ApiError, match="runs an older release"):
-        await follower(request).sync(SyncSchemas())
-
-
 async def test_only_a_node_with_a_lease_reports_that_a_topic_is_deleted():
     log = follower(AsyncMock(side_effect=ApiError(ErrorCode.LEADER_NOT_AVAILABLE)))
     services, request = log._services, SyncSchemas(topic_id=UUID(int=7))

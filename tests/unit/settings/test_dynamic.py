@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.model.features import DYNAMIC_LIMITS
 from raftkafka.settings.dynamic import CLUSTER_WIDE, DYNAMIC, LISTS, not_dynamic, overlaid, why_invalid
 from raftkafka.settings.dynamic import why_not_together as conflict
 from raftkafka.settings.keys import BY_NAME
@@ -67,10 +66,8 @@ LIMITS = {
 }
 
 
-def test_connection_limits_and_dead_letter_settings_change_from_their_feature_level():
-    for name in LIMITS:
-        assert "needs feature level 16" in (not_dynamic([name], DYNAMIC_LIMITS - 1) or "")
-    assert not_dynamic(LIMITS, DYNAMIC_LIMITS) is None
+def test_connection_limits_and_dead_letter_settings_are_dynamic():
+    assert not_dynamic(LIMITS) is None
     after = overlaid(Settings(), LIMITS)
     network, share = after.network, after.groups.share
     assert (network.connections_max, network.connections_per_ip_max, network.connection_creation_rate) == (0, 0, 0)

@@ -10,7 +10,6 @@ import pytest
 
 import raftkafka
 from raftkafka.broker.links.controller.metadata.config_translation import is_needed
-from raftkafka.model.features import SUPPORTED
 from raftkafka.model.frozen import frozen
 from raftkafka.settings.dynamic import not_dynamic, overlaid
 from raftkafka.settings.load import load
@@ -37,14 +36,12 @@ def test_the_topic_overrides_the_broker_key_which_overrides_the_default():
         assert overridden(broker, {config.name: config.default}) == LogSettings()
 
 
-def test_a_broker_key_is_dynamic_from_the_feature_level_of_its_config():
+def test_a_broker_key_is_dynamic_if_its_config_declares_so():
     for config in WITH_BROKER_KEY:
         key, other = config.broker, another_value(config)
         in_force = broker_value(overlaid(Settings(), {key.name: other}).log, config.name)
         assert in_force == (other if key.is_dynamic else config.default)
-        assert (not_dynamic([key.name], config.since_level) is None) == key.is_dynamic
-        is_as_old_as_any_cluster = key.is_dynamic and config.since_level == 1
-        assert (not_dynamic([key.name], config.since_level - 1) is None) == is_as_old_as_any_cluster
+        assert (not_dynamic([key.name]) is None) == key.is_dynamic
         assert all(not_dynamic([each]) for each in key.coarser)
 
 
@@ -70,9 +67,8 @@ def test_the_field_of_each_config_is_read():
         ({"name": "retention.ms"}, "declared twice"),
         ({"meaning": ""}, "no description"),
         ({"default": "0"}, "refuses its own default"),
-        ({"since_level": SUPPORTED.highest + 1}, "feature level"),
     ],
-    ids=["name", "meaning", "default", "level"],
+    ids=["name", "meaning", "default"],
 )
 def test_a_faulty_declaration_is_refused(fault, message):
     with pytest.raises(ValueError, match=message):

@@ -37,7 +37,6 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image
 from raftkafka.model.encoding.kafka_types import fitted
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import BACKUP
 from raftkafka.ports.object_store import StoreError
 from raftkafka.ports.peer import MERGES, SAVES
 from raftkafka.storage.backup.points import Trails
@@ -127,7 +126,12 @@ class Rounds:
 
     async def live_objects(self) -> LiveObjects:
         """What the garbage collection must keep. Raises StoreError, or ApiError while that is unknown."""
-        image = self._context.store.image
+        store = self._context.store
+        # A new cluster gets its id just after its first election.
+        await store.wait_for(lambda image: bool(image.cluster_id), timeout_s=RETRY_S)
+        image = store.image
+        if not image.cluster_id:
+            return "the cluster is starting"
         if self._needs_loading(image):
             raise ApiError(ErrorCode.NOT_CONTROLLER, "the backup is not loaded")
         prefix = self._objects.prefix()
@@ -201,12 +205,11 @@ class Rounds:
     async def _attempt(self) -> str | None:
         """Do a round's work. Return why it has written no complete restore point, if it should have."""
         store = self._context.store
+        # A new cluster gets its id just after its first election.
+        await store.wait_for(lambda image: bool(image.cluster_id), timeout_s=RETRY_S)
         image = store.image
-        if self._settings.backup_enable and image.feature_level < BACKUP:
-            # A new cluster sets its feature level just after its first election.
-            await store.wait_for(lambda later: later.feature_level >= BACKUP, timeout_s=RETRY_S)
-            if store.image.feature_level < BACKUP:
-                return f"it needs feature level {BACKUP}; run rk cluster upgrade"
+        if not image.cluster_id:
+            return "the cluster is starting"
         if self._needs_loading(image):
             self._trails = await self._chain.load()
             await in_slices(self._doubts.inherit, self._trails)

@@ -48,8 +48,7 @@ async def seemingly_empty(context: ControllerContext, topics: Sequence[Topic]) -
         empty = [row for row in response.partitions if row.error_code is ErrorCode.NONE and row.offset == 0]
         return [TopicIdPartition(row.topic_id, row.partition) for row in empty]
 
-    image = context.store.image
-    candidates = await in_slices(lambda: [each for each in sliced(topics) if may_hold(image, each)])
+    candidates = await in_slices(lambda: [each for each in sliced(topics) if may_hold(each)])
     return await _empty_among(context, candidates, empty_logs)
 
 

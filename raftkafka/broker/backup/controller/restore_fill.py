@@ -252,7 +252,7 @@ class Fills:
             # This needs a job of its own, because a piece may have batches beyond the saved end, which must stay out.
             is_last, end = True, self._final_end(key)
         elif gap is not None and gap.start <= offset < gap.end:
-            # A leader of an earlier release downloads even a piece without bytes, so it names an object that exists.
+            # The leader downloads even a piece without bytes, so it names an object that exists.
             name = self._point.id.name(self._prefix)
             pieces.append(Piece(name=name, position=0, size=0, crc=0, start=gap.start, end=gap.end))
         else:

@@ -105,8 +105,6 @@ async def _begin(context: ControllerContext, sources: BackupSources, request: Re
         # In one decision, so that no client can take the name of a topic in between.
         cancellation, image = _without(image, replaced)
         restores.check(image, request, empty)
-        if not request.topic:
-            restores.check_quotas(image, plan.point.image)
         holds = [replaced_topics.hold(each) for each in sliced(restores.occupants(image, plan.point.image, restore))]
         creations = create_missing_topics(context, image, plan.point.image, restore)
         return [*cancellation, SetRestore(restore=restore), *holds, *creations]

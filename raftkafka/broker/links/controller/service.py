@@ -28,7 +28,6 @@ from raftkafka.metadata.links import Link
 from raftkafka.model.api import Response, response_of
 from raftkafka.model.api import links as api
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import LINKS
 
 SURVEY_S: Final = 20.0
 FIRST_TOPICS_S: Final = 5.0
@@ -98,10 +97,6 @@ class Links(Service):
         """
         context = replace(self._context, submit=submit)
         try:
-            level = context.store.image.feature_level
-            if level < LINKS and not isinstance(request, api.DescribeLinks):
-                text = f"Links need feature level {LINKS}, and the cluster has {level}: run rk cluster upgrade."
-                raise ApiError(ErrorCode.UNSUPPORTED_VERSION, text)
             return await self._serve(context, request)
         except ApiError as error:
             if not self._is_active:

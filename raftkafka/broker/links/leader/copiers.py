@@ -29,7 +29,6 @@ from raftkafka.metadata.links import MISSES_TOMBSTONES, Link, Mirror
 from raftkafka.model.api.links import LinkState, MirrorState
 from raftkafka.model.api.mirrors import DescribeMirrors, DescribeMirrorsResponse, FinalState, LedMirror
 from raftkafka.model.errors import ApiError, StorageError
-from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.ids import NO_OFFSET, Offset, ProducerId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
@@ -100,12 +99,7 @@ class Copiers:
 
     def _new_copy(self, partition: Partition, mirror: Mirror) -> Copy:
         completeness = self._completeness.setdefault(partition, Completeness(partition.log))
-        return Copy(
-            partition, mirror, self._clock.now_ms, completeness=completeness, can_store_doubt=self._can_store_doubt
-        )
-
-    def _can_store_doubt(self) -> bool:
-        return self._store.image.feature_level >= LINK_MEMORY
+        return Copy(partition, mirror, self._clock.now_ms, completeness=completeness)
 
     def _start(self, copy: Copy) -> None:
         """Keep the copy, and hand it to its link's copier if the link is active."""
@@ -228,7 +222,7 @@ class Copiers:
             divergence=None if copy is None else copy.divergence,
             problem=self._problem(partition, copy, has_new_doubt=has_new_doubt),
             final=final,
-            misses_tombstones=has_new_doubt and self._can_store_doubt(),
+            misses_tombstones=has_new_doubt,
         )
 
     def _has_new_doubt(self, partition: Partition) -> bool:

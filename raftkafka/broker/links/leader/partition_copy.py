@@ -31,10 +31,7 @@ RETRIES: Final = Backoff(first_s=0.05, max_s=3.0)
 
 
 class Copy:
-    """The copying of one mirrored partition. It does no I/O with the source: a fetcher asks `wanted` and calls `take`.
-
-    `can_store_doubt` tells whether the cluster's feature level lets the mirror state say that tombstones may be missing.
-    """
+    """The copying of one mirrored partition. It does no I/O with the source: a fetcher asks `wanted` and calls `take`."""
 
     def __init__(
         self,
@@ -43,7 +40,6 @@ class Copy:
         now_ms: Callable[[], TimestampMs],
         *,
         completeness: Completeness | None = None,
-        can_store_doubt: Callable[[], bool] = lambda: False,
     ) -> None:
         self.partition = partition
         self.mirror = mirror
@@ -69,7 +65,6 @@ class Copy:
         """After a failure, the loop's time of the next attempt."""
         self.completeness = completeness or Completeness(partition.log)
         self._extension = self._new_extension()
-        self._can_store_doubt = can_store_doubt
         self._failures = 0
         self._now_ms = now_ms
         self._asked_ms = now_ms()
@@ -103,7 +98,7 @@ class Copy:
     @property
     def _awaits_stored_doubt(self) -> bool:
         """Once the gap is in the log, no later leader would have the doubt, so the metadata must have it first."""
-        return self.completeness.is_doubted and not self.mirror.misses_tombstones and self._can_store_doubt()
+        return self.completeness.is_doubted and not self.mirror.misses_tombstones
 
     @property
     def next_offset(self) -> int:

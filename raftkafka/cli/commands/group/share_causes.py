@@ -22,7 +22,6 @@ from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.api.share_state import DescribedSharePartition, UnfinishedRecords
 from raftkafka.model.errors import ApiError
 from raftkafka.model.escaping import shell_command
-from raftkafka.model.features import SHARE_CHANGES
 from raftkafka.terminal.output import say, sentence
 
 _RANGES_SHOWN: Final = 5
@@ -64,11 +63,8 @@ async def findings_of(admin: Admin, group: GroupDescription, *, patience_s: floa
             names = {each.member_id: f"{each.member_id} (client {each.client_id})" for each in group.members}
             for place, each in unfinished.items():
                 causes += _of_partition(place, each, names, configs)
-            if (await admin.describe_cluster()).feature_level >= SHARE_CHANGES:
-                accounts = await accounts_of(admin, found, unfinished)
-                causes += [*_of_waiting(found, unfinished, accounts), *_of_losses(group.group_id, accounts, configs)]
-            else:
-                say("given-up and expired records are shown only after rk cluster upgrade: see the brokers' logs")
+            accounts = await accounts_of(admin, found, unfinished)
+            causes += [*_of_waiting(found, unfinished, accounts), *_of_losses(group.group_id, accounts, configs)]
             if configs.get("share.auto.offset.reset") == "latest":
                 causes += await _skipped(admin, found)
             if configs.get("share.isolation.level") == "read_committed":

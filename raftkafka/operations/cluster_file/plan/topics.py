@@ -10,7 +10,7 @@ from raftkafka.metadata.decide.schedules import INHERITED
 from raftkafka.metadata.decide.topics import PARTITIONS_MAX
 from raftkafka.metadata.group_configs import GROUPS_MAX
 from raftkafka.metadata.ignored_configs import remarks
-from raftkafka.metadata.topic_configs import spelled, why_not_yet
+from raftkafka.metadata.topic_configs import spelled
 from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ResourceType
 from raftkafka.model.api.partitions import NewPartitions
 from raftkafka.model.api.topics import NewTopic
@@ -30,10 +30,8 @@ def plan_topics(plan: Plan, wanted: Mapping[str, Topic], state: State, brokers: 
         listed = written
         if name != owner_of(name):
             listed = replace(written, configs={TARGET_CONFIG: owner_of(name), **written.configs})
-        if why := why_not_yet(listed.configs, state.feature_level):
-            plan.refuse(listed.line, why)
         # Compare what the brokers would store, or a second run would change the topic again.
-        topic = replace(listed, configs=spelled(listed.configs, state.feature_level))
+        topic = replace(listed, configs=spelled(listed.configs))
         plan.notes += [f"{key} has no effect and is not stored" for key in listed.configs if key not in topic.configs]
         plan.notes += remarks(ResourceType.TOPIC, topic.configs)
         if name not in existing:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from functools import partial
 
-from raftkafka.model.features import DYNAMIC_LIMITS
 from raftkafka.model.rights import USER_PREFIX
 from raftkafka.operations.cluster_file.connection import Operator
 from raftkafka.operations.cluster_file.contents import Contents
@@ -44,8 +43,7 @@ def plan_of(
         plan_groups(plan, wanted.groups, existing.groups or {})
     if wanted.quotas is not None:
         plan_quotas(plan, wanted.quotas, existing.quotas or {})
-        # Nodes of earlier releases apply quotas to the cluster secret too.
-        if not operator.has_cluster_secret or state.feature_level < DYNAMIC_LIMITS:
+        if not operator.has_cluster_secret:
             check_own_quotas(plan, existing.quotas or {}, operator)
     if wanted.acls is not None:
         plan_acls(plan, wanted.acls, existing.acls, is_open=is_open)

@@ -51,9 +51,8 @@ KNOWN: Final = (
     ),
     Known(
         "feature levels",
-        "`metadata.version` uses raftkafka's [own levels](../operations/compatibility.md#feature-levels). When `metadata.version` is "
-        "4 or higher, the cluster reports `transaction.version=2`. Clients can still use the older transaction protocol. "
-        "From level 6 on, it reports `group.version=1`, and from level 7 on, `share.version=2`.",
+        "`metadata.version` uses raftkafka's [own levels](../operations/compatibility.md#feature-levels). The cluster reports "
+        "`transaction.version=2`, `group.version=1` and `share.version=2`. Clients can still use the older transaction protocol.",
         "The levels describe raftkafka's formats, which are not Kafka's.",
     ),
     Known(

@@ -14,7 +14,7 @@ from raftkafka.metadata.links import Mirror
 from raftkafka.model.api.backup_steps import FilledLog, FillLogsResponse
 from raftkafka.model.api.links import MirrorState
 from raftkafka.model.api.offsets import ListOffsetsPartitionResponse, ListOffsetsResponse
-from raftkafka.model.backup import SELECTIVE_RESTORES, RestoreState
+from raftkafka.model.backup import RestoreState
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.topics import SCHEMAS_TOPIC
 from tests.unit.broker.backup.controlled import OWN, Backup, refusal, topic
@@ -29,7 +29,6 @@ class Occupied(Restoring):
 
     def __init__(self):
         super().__init__()
-        self.image = replace(self.image, feature_level=SELECTIVE_RESTORES)
         self.create("orders", (1,))
         self.early_id = self.image.topic_ids["orders"]
         self.early_epoch = self.early.partitions[0].leader_epoch
@@ -88,7 +87,7 @@ async def test_an_empty_topic_that_appears_during_the_restore_is_replaced(here):
 
 
 @pytest.mark.parametrize("fields", [{}, {"topic": "orders"}])
-@pytest.mark.parametrize("obstacle", ["records", "error", "silence", "older nodes", "no deletions", "link"])
+@pytest.mark.parametrize("obstacle", ["records", "error", "silence", "no deletions", "link"])
 async def test_a_topic_that_is_not_known_to_be_empty_and_replaceable_refuses_the_restore(here, obstacle, fields):
     if obstacle == "records":
         here.end = 1
@@ -96,8 +95,6 @@ async def test_a_topic_that_is_not_known_to_be_empty_and_replaceable_refuses_the
         here.code = ErrorCode.NOT_LEADER_OR_FOLLOWER
     elif obstacle == "silence":
         here.answers["ListOffsets"] = lambda *_: None
-    elif obstacle == "older nodes":
-        here.image = replace(here.image, feature_level=SELECTIVE_RESTORES - 1)
     elif obstacle == "no deletions":
         here.context.live.file = replace(here.settings, delete_topic_enable=False)
     else:

@@ -12,7 +12,6 @@ from raftkafka.model.backup import (
     CHANGED_USERS_NOTE,
     REVOKED_ACLS_NOTE,
     REVOKED_USERS_NOTE,
-    SELECTIVE_RESTORES,
     USERS_NOTE,
     RestoreState,
 )
@@ -76,7 +75,6 @@ async def test_on_request_all_returns_as_it_was(here):
 
 async def test_skipped_acls_bring_no_later_denial(here):
     add_later_point(here)
-    here.image = replace(here.image, feature_level=SELECTIVE_RESTORES)
     assert await access_after(here, skips_acls=True) == (users(kept=OLD, changed=NEW), set())
 
 

@@ -17,7 +17,6 @@ from raftkafka.metadata.commands import DeleteTopic
 from raftkafka.model.api.backup_steps import CutStep, SavedLog, SaveLogsResponse
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import BACKUP
 from raftkafka.model.tiers import NO_HEAD
 from raftkafka.storage.tier.names import OWNER
 from tests.unit.broker.backup.controlled import OWN, refusal
@@ -363,12 +362,9 @@ async def test_the_remote_log_of_a_topic_stays_for_the_restore_point_that_is_to_
 # Settings
 
 
-async def test_a_backup_needs_its_feature_level_and_a_new_cluster_gets_a_moment_to_reach_it(here):
-    usual, here.image = here.image, replace(here.image, feature_level=BACKUP - 1)
-    assert "rk cluster upgrade" in await here.save()
-    await here.elect(backup_enable=False)
-    assert await here.save() is None
-    await here.elect()
+async def test_a_new_cluster_gets_a_moment_for_its_id(here):
+    usual, here.image = here.image, replace(here.image, cluster_id="")
+    assert await here.save() == "the cluster is starting"
     asyncio.get_running_loop().call_later(RETRY_S / 2, setattr, here, "image", usual)
     assert await here.save() is None
 

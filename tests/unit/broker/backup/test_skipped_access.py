@@ -2,24 +2,20 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
 from raftkafka.metadata.commands import SetScramCredential
-from raftkafka.model.backup import ACLS_NOTE, SELECTIVE_RESTORES, USERS_NOTE, RestoreState
-from raftkafka.model.errors import ErrorCode
+from raftkafka.model.backup import ACLS_NOTE, USERS_NOTE, RestoreState
 from raftkafka.model.rights import ScramCredential
-from tests.unit.broker.backup.controlled import Controlled, refusal
+from tests.unit.broker.backup.controlled import Controlled
 from tests.unit.broker.backup.restoring import Restoring
 
 
-def with_saved_user(level):
+def with_saved_user():
     lost = Controlled()
     credential = ScramCredential(salt=b"s", stored_key=b"k", server_key=b"k", iterations=4_096)
     lost.apply(SetScramCredential(user="ann", mechanism=1, credential=credential))
     here = Restoring()
-    here.image = replace(here.image, feature_level=level)
     here.save(credentials=lost.image.credentials)
     return here
 
@@ -27,7 +23,7 @@ def with_saved_user(level):
 @pytest.mark.parametrize("skips_users", [False, True])
 @pytest.mark.parametrize("skips_acls", [False, True])
 async def test_only_the_access_that_the_plan_names_returns(skips_users, skips_acls):
-    here = with_saved_user(SELECTIVE_RESTORES)
+    here = with_saved_user()
     returns = (not skips_users, not skips_acls)
     plan = (await here.begin(is_plan=True, skips_users=skips_users, skips_acls=skips_acls)).plan
     named = [each.partition(":")[0] for each in plan.notes]
@@ -36,10 +32,3 @@ async def test_only_the_access_that_the_plan_names_returns(skips_users, skips_ac
     done = await here.restore(skips_users=skips_users, skips_acls=skips_acls)
     assert done.state is RestoreState.DONE
     assert (bool(here.image.credentials), bool(here.image.acls)) == returns
-
-
-@pytest.mark.parametrize("field", ["skips_users", "skips_acls"])
-async def test_nothing_is_skipped_while_an_older_controller_could_take_over(field):
-    here = with_saved_user(SELECTIVE_RESTORES - 1)
-    assert (await refusal(here.begin(**{field: True}))).code is ErrorCode.UNSUPPORTED_VERSION
-    assert here.image.backup.restore is None

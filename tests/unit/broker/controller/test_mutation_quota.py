@@ -24,7 +24,7 @@ from raftkafka.model.context import MeteredClient, RequestContext
 from raftkafka.model.encoding.fields import INT32_MAX
 from raftkafka.model.errors import ApiError
 from raftkafka.model.errors import ErrorCode as E
-from raftkafka.model.features import DYNAMIC_LIMITS
+from raftkafka.model.features import SUPPORTED
 from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
 from raftkafka.settings.values import AuthorizerSettings
 from raftkafka.wire.native import envelope
@@ -120,7 +120,7 @@ def test_the_least_recently_used_bucket_is_evicted(monkeypatch):
 async def limited(world):
     """Node 1 is the controller. Every user may create one topic, and then has a debt for a day."""
     world.commit(
-        InitializeCluster(cluster_id="cluster", feature_level=DYNAMIC_LIMITS), TakeOffice(node_id=1, epoch=100)
+        InitializeCluster(cluster_id="cluster", feature_level=SUPPORTED.highest), TakeOffice(node_id=1, epoch=100)
     )
     world.start_brokers(1)
     world.commit(AlterClientQuotas(user=ANY_NAME, client_id=NO_NAME, quotas={KEY: 1e-5}))

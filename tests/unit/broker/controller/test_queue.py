@@ -21,6 +21,7 @@ from raftkafka.metadata.commands import (
 from raftkafka.metadata.decide import Decision
 from raftkafka.model.api.broker_lifecycle import BrokerHeartbeatResponse
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import SUPPORTED
 from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.ports.consensus import NotLeaderError, OutcomeUnknownError
 
@@ -226,10 +227,13 @@ async def test_who_stops_waiting_disturbs_nobody(leading):
 
 
 async def test_a_command_that_the_feature_level_does_not_allow_is_refused(leading, monkeypatch):
-    monkeypatch.setattr(CreateTopic, "since_level", 2, raising=False)
+    monkeypatch.setattr(CreateTopic, "since_level", SUPPORTED.highest + 1, raising=False)
     refused, *_ = await submit(leading, create(1))
     assert (refused.code, leading.consensus.proposed) == (ErrorCode.UNSUPPORTED_VERSION, [])
-    assert "needs feature level 2, the cluster's metadata has 1" in refused.message
+    assert (
+        f"needs feature level {SUPPORTED.highest + 1}, the cluster's metadata has {SUPPORTED.highest}"
+        in refused.message
+    )
 
 
 async def test_a_decision_that_outlasts_its_term_is_not_proposed(leading):

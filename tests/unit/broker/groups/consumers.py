@@ -12,7 +12,7 @@ from raftkafka.metadata.commands import CreateTopic, InitializeCluster, TakeOffi
 from raftkafka.model.api.consumer_groups import ConsumerGroupDescribe, ConsumerGroupHeartbeat, TopicPartitions
 from raftkafka.model.api.group_members import Heartbeat, JoinGroup, JoinGroupProtocol, SyncGroup, SyncGroupAssignment
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import CONSUMER_GROUPS
+from raftkafka.model.features import SUPPORTED
 from tests.unit.broker.groups.group_broker import CONTEXT, Broker
 
 FOO = b"f" * 16
@@ -25,10 +25,10 @@ class Coordinator(Broker):
     software = CONTEXT.software[0]
 
     @classmethod
-    async def of(cls, world, level: int = CONSUMER_GROUPS) -> Coordinator:
+    async def of(cls, world) -> Coordinator:
         self = cls(world)
         self.consumers = ConsumerGroupsHandler(coordinator=world.groups)
-        world.commit(InitializeCluster(cluster_id="cluster", feature_level=level))
+        world.commit(InitializeCluster(cluster_id="cluster", feature_level=SUPPORTED.highest))
         world.commit(TakeOffice(node_id=1, epoch=100))
         await self.start(2)
         world.set_isr(self.partition.topic_partition, 1)

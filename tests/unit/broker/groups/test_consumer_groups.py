@@ -239,12 +239,6 @@ async def test_a_refused_join_creates_no_group(node):
     assert node.groups.list_groups(CONTEXT, ListGroups()).groups == ()
 
 
-async def test_the_protocol_needs_its_feature_level(world):
-    answer = await Consumer(await Coordinator.of(world, level=5), "a").join()
-    assert answer.error_code is E.UNSUPPORTED_VERSION
-    assert "rk cluster upgrade" in answer.error_message
-
-
 async def test_settings_limit_the_group_and_fix_its_intervals(make_world):
     settings = ConsumerGroupSettings(max_size=2, heartbeat_interval_ms=7_000, assignment_interval_ms=1_000)
     node = await Coordinator.of(make_world(groups={"consumer": settings}))

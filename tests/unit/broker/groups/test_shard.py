@@ -29,7 +29,6 @@ from raftkafka.model.api.group_members import (
 )
 from raftkafka.model.api.share_groups import ShareGroupHeartbeat
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
-from raftkafka.model.features import CONSUMER_GROUPS, SHARE_CHANGES
 from tests.unit.broker.coordinators.scripted import settled
 from tests.unit.broker.groups.consumers import FOO, Classic, Consumer, Coordinator, joined
 from tests.unit.group.pauses import at_first_pause
@@ -71,7 +70,7 @@ class Node(Coordinator):
 
 @pytest.fixture
 async def node(world, failed_tasks):
-    yield await Node.of(world, SHARE_CHANGES)
+    yield await Node.of(world)
     assert not failed_tasks
 
 
@@ -238,13 +237,11 @@ async def test_a_consumer_group_is_described_as_a_classic_one_only_on_request(no
     assert [[each.member_id for each in node.shard.software(group)] for group in ("g", "unknown")] == [["a"], []]
 
 
-@pytest.mark.parametrize(("level", "groups"), [(CONSUMER_GROUPS - 1, []), (CONSUMER_GROUPS, ["g"])])
-async def test_the_records_of_consumer_groups_are_loaded_only_from_their_feature_level(world, level, groups):
-    node = await Node.of(world, level)
+async def test_the_records_of_consumer_groups_are_loaded(node):
     node.shard.parts.journal.write([ConsumerRecord(kind=Kind.EPOCH, group_id="g", value=Epoch(epoch=1, topics_hash=0))])
     await settled()
     await node.reopen()
-    assert [each.group_id for each in node.shard] == groups
+    assert [each.group_id for each in node.shard] == ["g"]
 
 
 async def test_the_next_coordinator_removes_the_records_that_no_group_uses(node):

@@ -161,7 +161,7 @@ async def test_a_coordinator_that_stops_writing_during_a_request_fails_all_of_it
 )
 async def test_a_group_that_does_not_fit_into_a_response_is_left_to_the_next(coordinator, monkeypatch, is_native, code):
     await coordinator.heartbeat(0, ("t",))
-    monkeypatch.setattr(handlers, "check_supported", lambda _: None)
+    monkeypatch.setattr(handlers, "check_started", lambda _: None)
     monkeypatch.setattr(handlers, "OFFSET_ROWS_MAX", 1)
     handler = handlers.ShareGroupsHandler(coordinator=coordinator.world.groups, leaders=None)
     context, wanted = SimpleNamespace(is_native=is_native), api.ShareOffsetsGroup(group_id="g")

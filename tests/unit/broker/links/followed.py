@@ -20,7 +20,7 @@ from raftkafka.model.api.configs import ConfigSource
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.api.mirrors import DescribeMirrorsResponse, LedMirror
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import LINK_MEMORY
+from raftkafka.model.features import SUPPORTED
 from raftkafka.settings.values import LogSettings, Settings
 from tests.unit.metadata.clusters import Cluster
 
@@ -142,7 +142,7 @@ class Followed(Cluster):
         self.source = source
         self.is_verified = True
         self.controller: LinkController | None = None
-        self.apply(InitializeCluster(cluster_id="here", feature_level=LINK_MEMORY))
+        self.apply(InitializeCluster(cluster_id="here", feature_level=SUPPORTED.highest))
         for node_id in (1, 2, 3):
             self.start(node_id)
         random = Random(1)

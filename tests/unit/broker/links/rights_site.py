@@ -24,7 +24,7 @@ from raftkafka.metadata.origins import own_origin
 from raftkafka.model.api.acls import DescribeAcls
 from raftkafka.model.api.links import LinkSettings, LinkState, MirrorState
 from raftkafka.model.api.quotas import DescribeClientQuotas, subject_of
-from raftkafka.model.features import LINK_MEMORY
+from raftkafka.model.features import SUPPORTED
 from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclPermission, AclResourceType
 from raftkafka.model.source_rights import SourceAcls, SourceQuotas
 
@@ -41,9 +41,9 @@ RATE = "producer_byte_rate"
 class Site:
     """A link has the name of its source."""
 
-    def __init__(self, name, *acls, level=LINK_MEMORY, founded_ms=1):
+    def __init__(self, name, *acls, founded_ms=1):
         self.name, self.image = name, Image.empty()
-        self.apply(NoteTime(time_ms=founded_ms), InitializeCluster(cluster_id=name, feature_level=level))
+        self.apply(NoteTime(time_ms=founded_ms), InitializeCluster(cluster_id=name, feature_level=SUPPORTED.highest))
         self.grant(*acls)
 
     @property
@@ -69,10 +69,13 @@ class Site:
     def limit(self, rate):
         self.apply(AlterClientQuotas(user="ann", client_id=None, quotas={RATE: rate}))
 
-    def plan(self, source, selects=lambda _: True):
+    def link_to(self, source):
         if source.name not in self.image.links:
             details = {"settings": LinkSettings(bootstrap_servers=""), "sealed_access": b"", "security_protocol": ""}
             self.apply(SetLink(link=Link(name=source.name, source_cluster_id=source.name, **details)))
+
+    def plan(self, source, selects=lambda _: True):
+        self.link_to(source)
         acls = describe_acls(source.image, DescribeAcls(filter=AclFilter(), follower=own_origin(self.image)))
         quotas = describe_quotas(source.image, DescribeClientQuotas(follower=own_origin(self.image)))
         entries = [replace(each, entity=subject_of(each.entity)) for each in quotas.entries]

@@ -25,7 +25,7 @@ from raftkafka.model.api.links import LinkSettings, MirrorState, PromoteLink
 from raftkafka.model.api.mirrors import CopyOffsets, CopyOffsetsResponse, DescribeMirrorsResponse, FinalState, LedMirror
 from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import LINK_MEMORY
+from raftkafka.model.features import SUPPORTED
 from raftkafka.model.source_rights import SourceAcls, SourceQuotas
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.ports.peer import PeerUnavailableError
@@ -141,7 +141,7 @@ class FakeSource:
 @cache
 def _linked():
     cluster = Cluster()
-    cluster.apply(InitializeCluster(cluster_id="here", feature_level=LINK_MEMORY), SetLink(link=LINK))
+    cluster.apply(InitializeCluster(cluster_id="here", feature_level=SUPPORTED.highest), SetLink(link=LINK))
     for node_id in (1, 2, 3):
         cluster.start(node_id)
     cluster.create(OFFSETS_TOPIC, (1,))

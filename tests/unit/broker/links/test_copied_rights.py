@@ -7,11 +7,10 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.broker.links.controller.metadata import acl_quota_messages
-from raftkafka.metadata.commands import DeleteTopic, NoteOrigin, RemoveLink, SetIpRate, SetLink
+from raftkafka.metadata.commands import DeleteTopic, NoteCopiedRights, NoteOrigin, RemoveLink, SetIpRate, SetLink
 from raftkafka.metadata.decide.link_rights import Differences, count_as_copies, follow_acls
 from raftkafka.metadata.links import LINKS_MAX
 from raftkafka.model.api.links import LinkState
-from raftkafka.model.features import LINK_MEMORY, LINKS
 from raftkafka.model.source_rights import SourceAcls
 from tests.unit.broker.links.rights_site import DENIAL, OWN, SHARED, THEIRS, Site
 
@@ -31,9 +30,8 @@ def west(east):
     return site
 
 
-@pytest.mark.parametrize("level", [LINKS, LINK_MEMORY])
-def test_what_the_source_revokes_goes_even_if_it_was_here_before(level):
-    here, source = Site("here", OWN, SHARED, level=level), Site("source", SHARED, THEIRS)
+def test_what_the_source_revokes_goes_even_if_it_was_here_before():
+    here, source = Site("here", OWN, SHARED), Site("source", SHARED, THEIRS)
     here.follow(source)
     assert (here.acls, here.told.extra) == ({OWN, SHARED, THEIRS}, [OWN])
     source.revoke(SHARED, THEIRS)
@@ -224,11 +222,12 @@ def test_narrower_patterns_at_the_other_site_take_nothing_away(east, west):
 
 @pytest.mark.parametrize("first", [0, 1])
 def test_two_links_from_before_the_upgrade_learn_their_origins(first):
-    sites = east, west = Site("east", THEIRS, level=LINKS), Site("west", level=LINKS)
-    west.follow(east)
-    east.follow(west)
+    sites = east, west = Site("east", THEIRS), Site("west", THEIRS)
+    # Below feature level 11, a link noted its rights without an origin.
+    for site, other in (sites, sites[::-1]):
+        site.link_to(other)
+        site.apply(NoteCopiedRights(link=other.name, acls=(THEIRS,), are_copied=True))
     for at in (first, 1 - first):
-        sites[at].image = replace(sites[at].image, feature_level=LINK_MEMORY)
         sites[at].follow(sites[1 - at])
     east.revoke(THEIRS)
     east.follow(west)

@@ -259,7 +259,7 @@ async def test_a_config_that_is_left_out_is_a_note_unless_it_has_an_effect_here(
     assert "'archive'" in await here.finish()
 
 
-async def test_a_config_of_a_later_feature_level_follows(here, orders):
+async def test_the_config_for_dead_letters_follows(here, orders):
     orders.configs = {"errors.deadletterqueue.group.enable": "true"}
     await here.follow()
     assert here.topic().configs == orders.configs

@@ -6,14 +6,20 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.metadata.commands import AddAcl, AlterClientQuotas, NoteCopiedRights, RemoveAcl, SetIpRate, SetLink
+from raftkafka.metadata.commands import (
+    AddAcl,
+    AlterClientQuotas,
+    NoteOrigin,
+    RemoveAcl,
+    SetIpRate,
+    SetLink,
+)
 from raftkafka.metadata.decide import link_rights
 from raftkafka.metadata.decide.link_rights import Differences, count_as_copies, follow_acls, follow_quotas
 from raftkafka.metadata.image import QuotaEntity
 from raftkafka.metadata.ip_rates import KEY
 from raftkafka.metadata.links import address_subject, client_subject
 from raftkafka.model.api.quotas import DescribedQuota, QuotaValue
-from raftkafka.model.features import DYNAMIC_LIMITS, LINKS
 from raftkafka.model.source_rights import SourceAcls, SourceQuotas
 from tests.unit.broker.links.rights_site import DENIAL, OWN, RATE, SHARED, THEIRS, Site
 
@@ -86,8 +92,8 @@ def test_new_acls_come_all_or_none_so_that_no_grant_comes_without_its_denial(mon
 
 def test_many_rights_are_noted_in_several_commands(monkeypatch):
     monkeypatch.setattr(link_rights, "NOTED_PER_COMMAND", 2)
-    plan = Site("west", level=LINKS).plan(Site("east", OWN, SHARED, THEIRS))
-    assert [each.acls for each in plan if isinstance(each, NoteCopiedRights)] == [(OWN, SHARED), (THEIRS,)]
+    plan = Site("west").plan(Site("east", OWN, SHARED, THEIRS))
+    assert [each.acls for each in plan if isinstance(each, NoteOrigin)] == [(OWN, SHARED), (THEIRS,)]
 
 
 def test_a_link_that_no_longer_copies_acls_keeps_none_that_another_source_revokes():
@@ -99,14 +105,6 @@ def test_a_link_that_no_longer_copies_acls_keeps_none_that_another_source_revoke
     sources[1].revoke(THEIRS)
     here.follow(sources[1])
     assert here.acls == set()
-
-
-def test_before_origins_are_kept_a_removed_acl_comes_back_and_a_forced_promotion_notes_nothing():
-    here, source = Site("west", level=LINKS), Site("east", THEIRS)
-    here.follow(source)
-    here.revoke(THEIRS)
-    here.follow(source)
-    assert (here.acls, list(count_as_copies(here.image, "east"))) == ({THEIRS}, [])
 
 
 def test_a_forced_promotion_changes_no_origin_and_gives_none_to_a_right_that_is_gone():
@@ -194,13 +192,11 @@ def test_the_quotas_of_an_entity_are_replaced_and_one_that_is_refused_holds_back
     assert [(each, bool(why)) for each, why in told.refused] == [(ANN, True), (BOB, True), (foreign, True)]
 
 
-@pytest.mark.parametrize("level", [DYNAMIC_LIMITS - 1, DYNAMIC_LIMITS])
-def test_a_mutation_rate_is_copied_from_its_feature_level_on(level):
-    here, theirs = linked(level=level), {"controller_mutation_rate": 0.5, RATE: 2.0}
+def test_a_mutation_rate_is_copied():
+    here, theirs = linked(), {"controller_mutation_rate": 0.5, RATE: 2.0}
     told = follow_told_quotas(here, {ANN: theirs})
-    is_early = level < DYNAMIC_LIMITS
-    assert here.image.client_quotas == {QuotaEntity("ann", None): {RATE: 2.0} if is_early else theirs}
-    assert ["run rk cluster upgrade" in why for _, why in told.refused] == [True] * is_early
+    assert here.image.client_quotas == {QuotaEntity("ann", None): theirs}
+    assert told.refused == []
 
 
 def test_a_quota_that_the_source_drops_is_named_as_removed_and_an_own_one_as_extra():

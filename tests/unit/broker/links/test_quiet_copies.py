@@ -75,7 +75,7 @@ class Source:
 class Link:
     def __init__(self, world, partition):
         self.world, self.partition, self.log, self.source = world, partition, partition.log, Source()
-        self.skipped_ms, self.copies, self.can_store_doubt = -int(asyncio.get_running_loop().time() * 1000), {}, True
+        self.skipped_ms, self.copies = -int(asyncio.get_running_loop().time() * 1000), {}
         self.completeness = Completeness(self.log)
         remote = SimpleNamespace(link=SimpleNamespace(name="l"), source=self.source, metadata=self.source.metadata)
         self.watch = QuietCopies(remote, self.copies, self.now_ms)
@@ -94,11 +94,7 @@ class Link:
             self.completeness = Completeness(self.log)
         partition = self.partition
         self.copy = self.copies[partition.name] = Copy(
-            partition,
-            partition.mirror,
-            self.now_ms,
-            completeness=self.completeness,
-            can_store_doubt=lambda: self.can_store_doubt,
+            partition, partition.mirror, self.now_ms, completeness=self.completeness
         )
         last = (await log_ends([partition]))[partition].header
         self.copy.begin(read_header(last) if last else None, source_epoch=0, source_start=self.source.start)
@@ -294,15 +290,6 @@ async def test_a_copy_waits_before_a_gap_that_may_hide_a_tombstone(link, name, p
     await link.begin()
     await link.fetch()
     assert link.log.log_end_offset == link.source.end
-
-
-async def test_below_the_feature_level_the_copy_goes_on_with_its_doubt(link):
-    link.compacts()
-    link.can_store_doubt = False
-    await link.fetch(batch(0))
-    link.skipped_ms += 2 * HOUR_MS
-    await link.fetch(batch(5))
-    assert (link.completeness.is_doubted, link.log.log_end_offset) == (True, 6)
 
 
 async def test_a_gap_at_the_end_may_hide_a_tombstone_too(link):

@@ -12,7 +12,6 @@ from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.share_partition import ShareContext, SharePartition
 from raftkafka.group.share.states import ShareStates
 from raftkafka.model.api.share_fetch import AcknowledgementBatch
-from raftkafka.model.features import SHARE_CHANGES
 from raftkafka.settings.values import ShareGroupSettings
 from raftkafka.share import snapshot
 from raftkafka.share.delivery import Delivery
@@ -23,8 +22,6 @@ NOW_MS = 100_000
 
 class Coordinator:
     """It stands in for the link too. While it `is_away`, rows wait."""
-
-    feature_level = SHARE_CHANGES
 
     def __init__(self, key) -> None:
         self.states, self.is_away, self._claims = ShareStates("g", []), False, count()

@@ -12,7 +12,6 @@ from raftkafka.broker.shares.stored import StoredDeliveries
 from raftkafka.broker.shares.syncing import synced
 from raftkafka.model.api.share_state import NO_BASE, NO_CLAIM, ShareStateResult
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import SHARE_CHANGES
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import FEW_ROWS
 from raftkafka.replica.epochs import EpochHistory
@@ -26,7 +25,7 @@ E = ErrorCode
 class Share:
     """It is also the partition and the link of its stored state. `due` counts the rows that the link is asked to send."""
 
-    topic_partition, feature_level, remote = TopicIdPartition(b"t" * 16, 0), SHARE_CHANGES, None
+    topic_partition, remote = TopicIdPartition(b"t" * 16, 0), None
 
     def __init__(self, epochs=((3, 0),)):
         self.leader, self.leader_epoch, self.due, self.changes = True, 3, 0, 0

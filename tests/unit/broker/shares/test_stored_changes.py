@@ -19,7 +19,6 @@ from raftkafka.group.share.membership import ShareMembership
 from raftkafka.group.share.records import Kind
 from raftkafka.model.api.share_state import NO_BASE, ShareStateResult
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import SHARE_CHANGES
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.share import snapshot
@@ -81,10 +80,10 @@ class Leader(Queue):
     log = SimpleNamespace(log_end_offset=0, epochs=SimpleNamespace(end_offset_for=lambda *_: (-1, -1)))
     remote = None
 
-    def __init__(self, coordinator: Coordinator, feature_level: int = SHARE_CHANGES, **configs) -> None:
+    def __init__(self, coordinator: Coordinator, **configs) -> None:
         usual = {"partition_max_record_locks": 10_000, "retry_backoff_ms": 60_000, "dead_letter_topic": "letters"}
         super().__init__(end=10**9, **usual | configs)
-        self.coordinator, self.feature_level, self.rows = coordinator, feature_level, []
+        self.coordinator, self.rows = coordinator, []
         self.load()
 
     def send(self, _) -> None:
@@ -215,18 +214,6 @@ def test_a_small_state_is_sent_whole():
     leader.scatter(snapshot.FEW_SPANS)
     leader.run_job()
     assert (leader.rows[-1].base, coordinator.keys()[Kind.CHANGE]) == (NO_BASE, 0)
-
-
-def test_changes_and_losses_wait_for_their_feature_level():
-    leader = Leader(coordinator := Coordinator(), SHARE_CHANGES - 1)
-    leader.deliveries.losses = Losses(1, 2, 3)
-    leader.scatter(40)
-    leader.run_job()
-    assert {(each.base, each.snapshot[0]) for each in leader.rows if each.snapshot} == {(NO_BASE, 0)}
-    leader.feature_level += 1
-    leader.run_job()
-    leader.run_job()
-    assert (coordinator.keys()[Kind.CHANGE], coordinator.state.snapshot) == (1, leader.whole())
 
 
 def test_losses_survive_both_failovers_and_a_reset_clears_them():

@@ -24,13 +24,11 @@ BOTH = f"/logs/t-0{FOLDER_SEPARATOR}{KEPT}"
 COPY = "'/my logs-copies/1/t-0'"
 
 
-def report(fault=ReplicaFault.DAMAGED, *, others=(), level=14, has_backup=False, **state):
+def report(fault=ReplicaFault.DAMAGED, *, others=(), has_backup=False, **state):
     rows = [replica(1, fault=fault), *others]
     usual = {"leader": 1, "isr": (1,), "replicas": tuple(each.node_id for each in rows)}
     told = DescribePartitionHistoryResponse(**usual | state)
-    found = Situation(
-        place=TopicPartition("t", 0), told=told, replicas=rows, feature_level=level, has_backup=has_backup
-    )
+    found = Situation(place=TopicPartition("t", 0), told=told, replicas=rows, has_backup=has_backup)
     return "\n".join(sentences("t-0", told, [*found.advice()]))
 
 
@@ -47,7 +45,6 @@ def report(fault=ReplicaFault.DAMAGED, *, others=(), level=14, has_backup=False,
         ({"replicas": (1, 2), "leader": -1, "isr": (), "elr": (2,)}, "once the replica on broker 2 works"),
         ({"replicas": (1, 2)}, "Start broker 2"),
         ({"others": [replica(2)]}, "Nothing to do: broker 2 has all"),
-        ({"others": [replica(2)], "level": 13}, "Stop broker 1 and elect"),
         ({"others": [replica(2, end_offset=4), replica(3, end_offset=6)]}, "3, which has the most. Offsets 6 to 8"),
         ({"others": [replica(2, end_offset=4)]}, "look at a repair first"),
         ({"others": [replica(2, end_offset=2)]}, "rk log repair"),
@@ -86,15 +83,14 @@ def test_with_the_same_log_dirs_each_copy_goes_to_its_own_place_outside_the_log_
 
 
 @pytest.mark.parametrize(
-    ("other", "level", "election"),
+    ("other", "election"),
     [
-        ({"end_offset": 4}, 14, "would elect broker 2, which has the most. Offsets 4 to 8 are lost"),
-        ({"last_epoch": 2}, 14, "would elect broker 2, which has the most. Its log ends before offset 9"),
-        ({"end_offset": 4}, 13, "An unclean election may lose"),
+        ({"end_offset": 4}, "would elect broker 2, which has the most. Offsets 4 to 8 are lost"),
+        ({"last_epoch": 2}, "would elect broker 2, which has the most. Its log ends before offset 9"),
     ],
 )
-def test_a_stray_folder_hides_neither_the_working_log_nor_the_election(other, level, election):
-    text = report(others=[replica(2, path=BOTH, **other)], level=level)
+def test_a_stray_folder_hides_neither_the_working_log_nor_the_election(other, election):
+    text = report(others=[replica(2, path=BOTH, **other)])
     assert f"intact in /logs/t-0 on broker 2 and {KEPT} on broker 2." in text
     assert [PurePosixPath(each).name for each in sources(text)] == ["t-0", "t-0.0-stray"]
     assert election in text

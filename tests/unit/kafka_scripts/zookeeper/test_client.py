@@ -25,7 +25,7 @@ def test_F3_the_port_is_2181_where_none_is_given() -> None:
             addresses(wrong)
 
 
-def test_quotas_are_found_by_the_name_of_each_feature_level() -> None:
+def test_quotas_are_found_by_their_encoded_name() -> None:
     class Client:
         def __init__(self, **nodes: str) -> None:
             self._nodes = {f"/config/users/{name}": value for name, value in nodes.items()}
@@ -35,8 +35,7 @@ def test_quotas_are_found_by_the_name_of_each_feature_level() -> None:
                 raise NoNodeError(path)
             return b'{"version":1,"config":{"producer_byte_rate":"%s"}}' % self._nodes[path].encode(), None
 
-    for nodes, rate in (({"a~b": "1"}, "1"), ({"a~b": "1", "a%7Eb": "2"}, "2"), ({"a%7Eb": "2"}, "2")):
-        assert read_configs(Client(**nodes), "users/a%7Eb") == {"producer_byte_rate": rate}
+    assert read_configs(Client(**{"a~b": "1", "a%7Eb": "2"}), "users/a%7Eb") == {"producer_byte_rate": "2"}
     assert read_configs(Client(), "users/a%7Eb") == {}
 
 

@@ -7,15 +7,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from raftkafka.metadata.commands import AlterBrokerConfigs, AlterTopicConfigs, SetFeatureLevel
-from raftkafka.metadata.decide.configs import CONFIGS_PER_REQUEST_MAX, decide_alter_configs, why_not_on_broker
+from raftkafka.metadata.commands import AlterBrokerConfigs, AlterTopicConfigs
+from raftkafka.metadata.decide.configs import CONFIGS_PER_REQUEST_MAX, decide_alter_configs
 from raftkafka.metadata.decide.restored_configs import cluster_configs
 from raftkafka.metadata.image import ALL_BROKERS
 from raftkafka.model.api.configs import IncrementalAlterConfigs
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import DYNAMIC_LIMITS
 from raftkafka.model.slices import FEW_ROWS, PAUSE
-from raftkafka.settings.values import Settings
 from tests.unit.metadata.decide.config_changes import APPEND, DELETE, SET, SUBTRACT, broker, resource, topic
 
 DIRECTORY_RATE = "replica.alter.log.dirs.io.max.bytes.per.second"
@@ -54,9 +52,9 @@ def test_one_resource_that_is_refused_leaves_the_others_as_they_are(cluster):
 def test_commands_have_one_spelling_and_nothing_without_effect(cluster):
     topic_id = cluster.create("t", (1,))
     done = [(ErrorCode.NONE, None)]
-    newer = topic("t", ("remote.storage.enable", SET, "False"), ("compression.zstd.level", DELETE, None))
-    assert not decide(cluster, newer).commands
-    assert answer(cluster, newer) == done
+    ignored = topic("t", ("compression.lz4.level", SET, "9"), ("compression.zstd.level", DELETE, None))
+    assert not decide(cluster, ignored).commands
+    assert answer(cluster, ignored) == done
     assert answer(cluster, topic("t", ("cleanup.policy", SET, "compact, delete"), ("preallocate", SET, "True"))) == done
     assert cluster.image.topics[topic_id].configs == {"cleanup.policy": "compact,delete", "preallocate": "true"}
     assert answer(cluster, broker("", ("min.insync.replicas", SET, " 2"))) == done
@@ -176,22 +174,13 @@ def test_a_topic_that_went_first_is_said_to_be_gone(cluster):
     assert after.error_code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 
 
-def test_a_throttle_of_moves_between_directories_is_dropped_while_older_nodes_would_refuse_it(cluster):
-    cluster.apply(SetFeatureLevel(level=DYNAMIC_LIMITS - 1, replaces=1))
-    for change in ((DIRECTORY_RATE, DELETE, None), (DIRECTORY_RATE, SET, "5")):
-        assert not decide(cluster, broker("1", change)).commands
-        assert answer(cluster, broker("1", change)) == [(ErrorCode.NONE, None)]
-    assert why_not_on_broker(cluster.image, Settings(), 1, {DIRECTORY_RATE: "5"})
-
-
 def test_a_throttle_of_moves_between_directories_is_checked_stored_and_deleted(cluster):
-    cluster.apply(SetFeatureLevel(level=DYNAMIC_LIMITS, replaces=1))
     for wrong in ("fast", "-1", "0" * 2_000):
         assert answer(cluster, broker("1", (DIRECTORY_RATE, SET, wrong)))[0][0] is ErrorCode.INVALID_CONFIG
     answer(cluster, broker("1", (DIRECTORY_RATE, SET, "5")), broker("", (DIRECTORY_RATE, SET, "6")))
     answer(cluster, broker("1", ("log.roll.ms", SET, "9")))
     assert cluster.image.broker_configs[1] == {DIRECTORY_RATE: "5", "log.roll.ms": "9"}
-    assert cluster_configs(cluster.image) == {}, "a restore must not bring it into a cluster of a lower level"
+    assert cluster_configs(cluster.image) == {}
     answer(cluster, broker("1", (DIRECTORY_RATE, DELETE, None)))
     assert cluster.image.broker_configs == {1: {"log.roll.ms": "9"}, ALL_BROKERS: {DIRECTORY_RATE: "6"}}
 

@@ -7,7 +7,6 @@ import pytest
 from raftkafka.metadata.decide.configs import why_not_on_broker
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.features import DYNAMIC_LIMITS
 from raftkafka.settings.dynamic import overlaid
 from raftkafka.settings.validate import validate
 from raftkafka.settings.values import Settings
@@ -30,7 +29,7 @@ LIST = {"max.connections.per.ip.overrides": "192.0.2.7:5"}
     ],
 )
 def test_a_limit_of_0_needs_overrides(file, stored, node_id, configs, is_refused):
-    image = replace(Image.empty(), feature_level=DYNAMIC_LIMITS, broker_configs=stored)
+    image = replace(Image.empty(), broker_configs=stored)
     why = why_not_on_broker(image, overlaid(Settings(), file), node_id, configs)
     assert "can be set to zero only if" in why if is_refused else why is None
 

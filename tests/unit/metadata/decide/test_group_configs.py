@@ -11,7 +11,7 @@ from raftkafka.broker.groups.configs import GroupConfigs
 from raftkafka.metadata import snapshot
 from raftkafka.metadata.apply import apply
 from raftkafka.metadata.changes import Changes
-from raftkafka.metadata.commands import AlterGroupConfigs, SetFeatureLevel
+from raftkafka.metadata.commands import AlterGroupConfigs
 from raftkafka.metadata.decide.configs import decide_alter_configs
 from raftkafka.metadata.group_configs import (
     GROUP_CONFIGS,
@@ -28,17 +28,10 @@ from raftkafka.model.api.configs import (
     ResourceType,
 )
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import CONSUMER_GROUPS
 from raftkafka.settings.values import ConsumerGroupSettings, GroupSettings, Settings, ShareGroupSettings
 from tests.support.group_configs.questions import RECORDED, VALUES
 
 SESSION, HEARTBEAT = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
-
-
-@pytest.fixture
-def upgraded(cluster):
-    cluster.apply(SetFeatureLevel(level=CONSUMER_GROUPS, replaces=1))
-    return cluster
 
 
 def alter(cluster, groups, **fields):
@@ -70,12 +63,7 @@ def test_every_config_takes_the_values_that_kafka_takes():
     assert ours == {key: each for key, each in json.loads(RECORDED.read_bytes()).items() if key.startswith("values")}
 
 
-@pytest.mark.parametrize("validate_only", [False, True])
-def test_a_lower_feature_level_refuses_group_configs(cluster, validate_only):
-    assert alter(cluster, {"g": {SESSION: "50000"}}, validate_only=validate_only) == [ErrorCode.UNSUPPORTED_VERSION]
-
-
-def test_a_refused_group_is_unchanged_and_the_others_change(upgraded):
+def test_a_refused_group_is_unchanged_and_the_others_change(cluster):
     groups = {
         "a": {SESSION: " 50000 "},
         "b": {SESSION: "50000", HEARTBEAT: "1"},
@@ -83,41 +71,41 @@ def test_a_refused_group_is_unchanged_and_the_others_change(upgraded):
         "d": {SESSION: "50000", "unknown": "1"},
         "e" * (GROUP_ID_CHARS_MAX + 1): {SESSION: "50000"},
     }
-    assert alter(upgraded, groups) == [ErrorCode.NONE, *[ErrorCode.INVALID_CONFIG] * 4]
-    assert upgraded.image.group_configs == {"a": {SESSION: "50000"}}
-    assert alter(upgraded, {"a": {SESSION: None, "unknown": None}}) == [ErrorCode.NONE]
-    assert upgraded.image.group_configs == {}
+    assert alter(cluster, groups) == [ErrorCode.NONE, *[ErrorCode.INVALID_CONFIG] * 4]
+    assert cluster.image.group_configs == {"a": {SESSION: "50000"}}
+    assert alter(cluster, {"a": {SESSION: None, "unknown": None}}) == [ErrorCode.NONE]
+    assert cluster.image.group_configs == {}
 
 
 @pytest.mark.long
-def test_the_number_of_groups_is_limited(upgraded):
-    upgraded.apply(*[AlterGroupConfigs(group_id=str(at), configs={SESSION: "50000"}) for at in range(GROUPS_MAX - 1)])
-    codes = alter(upgraded, {"last": {SESSION: "50000"}, "more": {SESSION: "50000"}, "0": {SESSION: "50001"}})
+def test_the_number_of_groups_is_limited(cluster):
+    cluster.apply(*[AlterGroupConfigs(group_id=str(at), configs={SESSION: "50000"}) for at in range(GROUPS_MAX - 1)])
+    codes = alter(cluster, {"last": {SESSION: "50000"}, "more": {SESSION: "50000"}, "0": {SESSION: "50001"}})
     assert codes == [ErrorCode.NONE, ErrorCode.POLICY_VIOLATION, ErrorCode.NONE]
     command = AlterGroupConfigs(group_id="more", configs={SESSION: "50000"})
-    assert apply(upgraded.image, 1_000, command).error is ErrorCode.POLICY_VIOLATION
+    assert apply(cluster.image, 1_000, command).error is ErrorCode.POLICY_VIOLATION
 
 
-def test_a_snapshot_and_the_changes_carry_group_configs(upgraded):
-    before = upgraded.image
+def test_a_snapshot_and_the_changes_carry_group_configs(cluster):
+    before = cluster.image
     applied = apply(before, 1_000, AlterGroupConfigs(group_id="é", configs={SESSION: "50000"}))
     assert snapshot.decode(snapshot.encode(applied.image)) == applied.image != before
     assert applied.changes == Changes.between(before, applied.image) == Changes(group_configs=True)
     assert Changes().merged(applied.changes)
 
 
-def test_the_coordinator_follows_changes_within_its_own_bounds(upgraded):
+def test_the_coordinator_follows_changes_within_its_own_bounds(cluster):
     settings = ConsumerGroupSettings(max_session_timeout_ms=55_000, max_size=3)
     configs = GroupConfigs(settings, ShareGroupSettings())
-    alter(upgraded, {"g": {SESSION: "60000", "share.session.timeout.ms": "46000"}})
-    found = configs.of(upgraded.image, "g")
+    alter(cluster, {"g": {SESSION: "60000", "share.session.timeout.ms": "46000"}})
+    found = configs.of(cluster.image, "g")
     assert (found.session_timeout_ms, found.heartbeat_interval_ms, found.max_size) == (55_000, None, 3)
-    alter(upgraded, {"other": {SESSION: "50000"}})
-    assert configs.of(upgraded.image, "g") is found
-    alter(upgraded, {"g": {SESSION: None, HEARTBEAT: "6000", "consumer.assignment.interval.ms": "0"}})
-    found = configs.of(upgraded.image, "g")
+    alter(cluster, {"other": {SESSION: "50000"}})
+    assert configs.of(cluster.image, "g") is found
+    alter(cluster, {"g": {SESSION: None, HEARTBEAT: "6000", "consumer.assignment.interval.ms": "0"}})
+    found = configs.of(cluster.image, "g")
     assert (found.session_timeout_ms, found.heartbeat_interval_ms, found.assignment_interval_ms) == (45_000, 6_000, 0)
-    assert configs.of(upgraded.image, "unknown") == settings
+    assert configs.of(cluster.image, "unknown") == settings
 
 
 def test_a_heartbeat_interval_of_a_whole_session_is_ignored(cluster):
@@ -127,7 +115,7 @@ def test_a_heartbeat_interval_of_a_whole_session_is_ignored(cluster):
     assert configs.of(cluster.image, "g").heartbeat_interval_ms is None
 
 
-def test_a_share_group_follows_its_configs_within_the_brokers_bounds(upgraded):
+def test_a_share_group_follows_its_configs_within_the_brokers_bounds(cluster):
     configs = GroupConfigs(ConsumerGroupSettings(), ShareGroupSettings(max_delivery_count_limit=7))
     own = {
         SESSION: "50000",
@@ -137,9 +125,9 @@ def test_a_share_group_follows_its_configs_within_the_brokers_bounds(upgraded):
         "errors.deadletterqueue.topic.name": "dlq.jobs",
         "errors.deadletterqueue.copy.record.enable": "TRUE",
     }
-    assert alter(upgraded, {"g": own}) == [ErrorCode.NONE]
-    assert configs.share_of(upgraded.image, "g") is configs.share_of(upgraded.image, "g")
-    assert configs.share_of(upgraded.image, "g") == ShareGroupSettings(
+    assert alter(cluster, {"g": own}) == [ErrorCode.NONE]
+    assert configs.share_of(cluster.image, "g") is configs.share_of(cluster.image, "g")
+    assert configs.share_of(cluster.image, "g") == ShareGroupSettings(
         max_delivery_count_limit=7,
         delivery_count_limit=7,
         auto_offset_reset="by_duration:PT1H",
@@ -149,11 +137,11 @@ def test_a_share_group_follows_its_configs_within_the_brokers_bounds(upgraded):
     )
 
 
-def test_a_stored_value_that_this_release_cannot_read_leaves_the_default(upgraded):
-    upgraded.apply(AlterGroupConfigs(group_id="g", configs=dict.fromkeys([*GROUP_CONFIGS, "share.new"], "__new")))
+def test_a_stored_value_that_this_release_cannot_read_leaves_the_default(cluster):
+    cluster.apply(AlterGroupConfigs(group_id="g", configs=dict.fromkeys([*GROUP_CONFIGS, "share.new"], "__new")))
     configs = GroupConfigs(ConsumerGroupSettings(), ShareGroupSettings())
-    assert configs.share_of(upgraded.image, "g") == ShareGroupSettings()
-    assert configs.of(upgraded.image, "g") == ConsumerGroupSettings()
+    assert configs.share_of(cluster.image, "g") == ShareGroupSettings()
+    assert configs.of(cluster.image, "g") == ConsumerGroupSettings()
 
 
 def test_the_brokers_settings_bound_the_configs_of_share_groups():
@@ -165,9 +153,9 @@ def test_the_brokers_settings_bound_the_configs_of_share_groups():
     assert why_not_for_group({"share.retry.backoff.ms": "-1"}, lowered)
 
 
-def test_our_own_configs_are_described_if_they_are_set_or_named(upgraded):
+def test_our_own_configs_are_described_if_they_are_set_or_named(cluster):
     first, longest = "share.retry.backoff.ms", "share.retry.backoff.max.ms"
-    alter(upgraded, {"g": {first: "250"}})
-    view = GroupConfigsView(ConfigView(settings=Settings(), image=upgraded.image), lambda config: config)
+    alter(cluster, {"g": {first: "250"}})
+    view = GroupConfigsView(ConfigView(settings=Settings(), image=cluster.image), lambda config: config)
     assert [(each.name, each.value) for each in view.of("g", None) if "backoff" in each.name] == [(first, "250")]
     assert [each.value for each in view.of("g", (longest,))] == ["300000"]

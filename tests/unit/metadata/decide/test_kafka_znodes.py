@@ -557,9 +557,8 @@ def test_what_is_created_needs_no_data_in_its_entry(tool):
     assert decide_change_znodes(tool.image, request, tool.rules()).respond(tool.image).error_code is ErrorCode.NONE
 
 
-@pytest.mark.parametrize(("level", "rates"), [(DYNAMIC_LIMITS - 1, []), (DYNAMIC_LIMITS, [0.5])])
-def test_a_mutation_rate_is_only_stored_below_its_feature_level(cluster, tool, level, rates):
-    cluster.image = replace(cluster.image, feature_level=level)
+def test_a_mutation_rate_is_set(cluster, tool):
+    cluster.image = replace(cluster.image, feature_level=DYNAMIC_LIMITS)
     written = text(version=1, config={"controller_mutation_rate": "0.5"})
     assert isinstance(tool.ask(new("/config/users/ann", written)), CreateResult)
-    assert [each["controller_mutation_rate"] for each in tool.image.client_quotas.values()] == rates
+    assert [each["controller_mutation_rate"] for each in tool.image.client_quotas.values()] == [0.5]

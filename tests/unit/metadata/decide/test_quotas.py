@@ -152,18 +152,8 @@ def test_a_question_about_an_unknown_entity_type_is_unsupported(quotas):
     assert refused.value.code is ErrorCode.UNSUPPORTED_VERSION
 
 
-def test_the_mutation_rate_waits_for_its_feature_level(cluster):
+def test_the_mutation_rate_is_set(cluster):
     ann = entity(user="ann")
-    cluster.image = replace(cluster.image, feature_level=DYNAMIC_LIMITS - 1)
-    [(code, message)] = alter(cluster, entry(ann, (RATE, 5.0), (MUTATIONS, 0.5)))
-    assert (code, "run rk cluster upgrade" in message, cluster.image.client_quotas) == (
-        ErrorCode.INVALID_REQUEST,
-        True,
-        {},
-    )
-    removal = AlterClientQuotas(entries=(entry(ann, (MUTATIONS, None)),))
-    assert decide_alter_quotas(cluster.image, removal).commands == ()
-
     cluster.image = replace(cluster.image, feature_level=DYNAMIC_LIMITS)
     assert alter(cluster, entry(ann, (RATE, 5.0), (MUTATIONS, 0.5))) == [OK]
     assert list(cluster.image.client_quotas.values()) == [{RATE: 5.0, MUTATIONS: 0.5}]

@@ -11,7 +11,6 @@ from raftkafka.model.api.backup import RestoreBackup
 from raftkafka.model.api.backup_steps import FilledLog
 from raftkafka.model.backup import RestoreState
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import DYNAMIC_LIMITS, TIERING
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.settings.values import LogSettings, ObjectStoreSettings, Settings
 from tests.unit.metadata.link_commands import ACLS
@@ -63,9 +62,8 @@ def test_a_restore_needs_free_and_legal_names(fields, code):
     assert refusal(cluster, **fields) is code
 
 
-def test_a_restore_needs_the_feature_level_and_no_other_restore():
+def test_a_restore_needs_no_other_restore():
     assert refusal(new_cluster()) is None
-    assert refusal(new_cluster(level=TIERING)) is ErrorCode.UNSUPPORTED_VERSION
     assert refusal(new_cluster("marked"), topic="t") is ErrorCode.POLICY_VIOLATION
 
 
@@ -165,15 +163,8 @@ def test_another_restore_or_a_finished_one_cannot_be_cancelled():
         assert raised.value.code is ErrorCode.RESOURCE_NOT_FOUND
 
 
-def test_a_mutation_rate_is_restored_only_at_its_feature_level():
+def test_a_mutation_rate_is_restored():
     lost, new = new_cluster(), new_cluster()
-    lost.image = new.image = replace(new.image, feature_level=DYNAMIC_LIMITS)
     lost.apply(commands.AlterClientQuotas(user="a", client_id=None, quotas={"controller_mutation_rate": 0.5}))
-    older = replace(new.image, feature_level=DYNAMIC_LIMITS - 1)
-    restores.check_quotas(older, new.image)
-    with pytest.raises(ApiError, match="run rk cluster upgrade"):
-        restores.check_quotas(older, lost.image)
-
-    restores.check_quotas(new.image, lost.image)
     new.apply(*restores.add_missing(new.image, lost.image))
     assert new.image.client_quotas == lost.image.client_quotas != {}

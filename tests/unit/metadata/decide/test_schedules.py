@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from random import Random
 
 import pytest
 
-from raftkafka.metadata.commands import SetFeatureLevel
 from raftkafka.metadata.decide.configs import why_not_changed
 from raftkafka.metadata.decide.new_partitions import decide_create_partitions
 from raftkafka.metadata.decide.schedules import for_copy
@@ -15,17 +13,11 @@ from raftkafka.metadata.decide.topics import decide_create_topics
 from raftkafka.model.api.partitions import CreatePartitions, NewPartitions
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import SCHEDULES
 from raftkafka.model.schedules import TARGET_CONFIG
 from raftkafka.settings.values import LogSettings, Settings
 from raftkafka.storage.config import log_config
 
 OF_T = {TARGET_CONFIG: "t"}
-
-
-@pytest.fixture(autouse=True)
-def upgraded(cluster):
-    cluster.apply(SetFeatureLevel(level=SCHEDULES, replaces=1))
 
 
 def create(cluster, name, configs=None, *, image=None, **shape):
@@ -95,11 +87,6 @@ def test_schedules_that_are_refused(cluster, name, configs, text):
     create(cluster, "reminders", OF_T)
     refusal = create(cluster, name, configs)
     assert (refusal.error_code, text in refusal.error_message) == (ErrorCode.INVALID_CONFIG, True)
-
-
-def test_an_older_cluster_does_not_create_an_ordinary_topic_of_that_name(cluster):
-    refusal = create(cluster, "__schedule.t", image=replace(cluster.image, feature_level=SCHEDULES - 1))
-    assert "rk cluster upgrade" in refusal.error_message
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,6 @@ from raftkafka.metadata.image import ALL_BROKERS
 from raftkafka.model.api.configs import IncrementalAlterConfigs
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import SCHEDULES, TIERING
 from raftkafka.model.ids import TopicId
 from raftkafka.model.zookeeper.errors import ZkErrorCode
 from raftkafka.model.zookeeper.ops import SetData
@@ -36,11 +35,6 @@ INERT = {
     DROP: "true",
     ENABLE: "False",
 }
-
-
-def at_level(cluster, level=TIERING):
-    cluster.image = replace(cluster.image, feature_level=level)
-    return cluster.image
 
 
 def created(image, configs, settings=STORE, name="new"):
@@ -91,7 +85,7 @@ def znode(configs):
 )
 def test_every_way_in_refuses(cluster, name, configs, settings, why):
     configs = {ENABLE: " True", **configs}
-    answers = [created(at_level(cluster), configs, settings, name)]
+    answers = [created(cluster.image, configs, settings, name)]
     tool = ToolWithStore(cluster)
     tool.settings = settings
     tool.ask(new(f"/config/topics/{name}", znode(configs)))
@@ -104,7 +98,6 @@ def test_every_way_in_refuses(cluster, name, configs, settings, why):
 
 @pytest.mark.parametrize("value", ["false", None])
 def test_switching_off_needs_the_permission(cluster, value):
-    at_level(cluster)
     topic_id, tool = cluster.create("t", (1,), configs=ON), ToolWithStore(cluster)
     assert DROP in altered(cluster.image, topic, "t", {ENABLE: value}).error_message
     rest = {ENABLE: value} if value else {}
@@ -121,38 +114,31 @@ def test_switching_off_needs_the_permission(cluster, value):
 
 
 def test_the_dynamic_default_policy_counts(cluster):
-    at_level(cluster)
     cluster.create("t", (1,), configs=ON | {"cleanup.policy": "delete"})
     cluster.apply(AlterBrokerConfigs(node_id=ALL_BROKERS, configs={"log.cleanup.policy": "compact"}))
     assert altered(cluster.image, topic, "t", {"cleanup.policy": None}).error_code is ErrorCode.INVALID_CONFIG
     assert altered(cluster.image, topic, "t", {"retention.ms": "5"}) == {"retention.ms": "5"}
 
 
-@pytest.mark.parametrize("level", [1, TIERING - 1, TIERING])
-def test_an_untiered_topic_takes_the_other_keys_at_every_level(cluster, level):
+def test_an_untiered_topic_takes_the_other_keys(cluster):
     cluster.create("t", (1,))
-    image = at_level(cluster, level)
-    stored = INERT | {ENABLE: "false"} if level >= TIERING else {}
+    image, stored = cluster.image, INERT | {ENABLE: "false"}
     assert created(image, INERT, Settings()) == altered(image, topic, "t", INERT, Settings()) == stored
 
 
 @pytest.mark.parametrize("key", ["log.local.retention.ms", "remote.log.manager.copy.max.bytes.per.second"])
-def test_no_command_has_tiering_before_its_level(cluster, key):
-    image = at_level(cluster, TIERING - 1)
-    assert "needs feature level 12" in created(image, ON).error_message
-    assert "needs feature level 12" in altered(image, broker, "", {key: "5"}).error_message
-    assert ToolWithStore(cluster).refusal(new("/config/brokers/1", znode({key: "5"}))) is ZkErrorCode.BADARGUMENTS
-    assert altered(at_level(cluster), broker, "", {key: "5"}) == {key: "5"}
+def test_the_keys_of_tiering_are_dynamic(cluster, key):
+    assert altered(cluster.image, broker, "", {key: "5"}) == {key: "5"}
 
 
 def test_the_zookeeper_port_orders_no_takeover(cluster):
     order = {"object.store.takeover": "keep:none"}
-    assert altered(at_level(cluster, SCHEDULES), broker, "", order) == order
+    assert altered(cluster.image, broker, "", order) == order
     assert ToolWithStore(cluster).refusal(new("/config/brokers/<default>", znode(order))) is ZkErrorCode.BADARGUMENTS
 
 
 def test_a_conflict_in_the_file_blocks_no_dynamic_config(cluster):
-    image, change = at_level(cluster), {"log.retention.ms": "5"}
+    image, change = cluster.image, {"log.retention.ms": "5"}
     assert altered(image, broker, "", change, replace(STORE, log=LogSettings(local_retention_ms=-1))) == change
     refusal = altered(image, broker, "", change, replace(STORE, log=LogSettings(local_retention_ms=6)))
     assert refusal.error_code is ErrorCode.INVALID_CONFIG

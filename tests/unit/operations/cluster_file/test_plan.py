@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.model.features import SUPPORTED
 from raftkafka.operations.cluster_file.connection import Operator
 from raftkafka.operations.cluster_file.contents import User
 from raftkafka.operations.cluster_file.execution import batches
@@ -33,7 +32,7 @@ BOTH = "{mechanisms: {SCRAM-SHA-256: 4096, SCRAM-SHA-512: 4096}}"
 
 def planned(before, after, *, user="root", settings=None, held=None, **options):
     existing, wanted = [read(f"{each}\nversion: 1".encode()) for each in (before, after)]
-    state = State(contents=existing, feature_level=SUPPORTED.highest, held=held or {})
+    state = State(contents=existing, held=held or {})
     passwords = Passwords(base=Path(), directory=None, environment={"P": "secret"})
     brokers = {1: DEFAULTS | (settings or {})}
     return plan_of(wanted, state, brokers, Operator(user=user), password_of=passwords.of, **options)

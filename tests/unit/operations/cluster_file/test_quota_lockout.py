@@ -2,7 +2,6 @@
 
 import pytest
 
-from raftkafka.model.features import DYNAMIC_LIMITS
 from raftkafka.operations.cluster_file.connection import Operator
 from raftkafka.operations.cluster_file.plan.changes import Guard
 from raftkafka.operations.cluster_file.plan.whole import plan_of
@@ -14,9 +13,9 @@ NONE = "{default-ip: true, connection_creation_rate: 0}"
 OWN = "{ip: 192.0.2.1, connection_creation_rate: 5}"
 
 
-def changes(before, after, operator=ANN, level=DYNAMIC_LIMITS):
+def changes(before, after, operator=ANN):
     existing, wanted = [read(f"quotas: [{each}]\nversion: 1".encode()) for each in (before, after)]
-    state = State(contents=existing, feature_level=level, held={})
+    state = State(contents=existing, held={})
     return plan_of(wanted, state, {1: {}}, operator, password_of=None).in_order()
 
 
@@ -51,10 +50,9 @@ def test_an_unknown_address_or_user_may_be_any():
     assert locks_out("", "{user: bob, request_percentage: 0.001}", Operator(hosts={"192.0.2.1"}))
 
 
-def test_the_cluster_secret_is_exempt_once_no_node_of_an_earlier_release_is_left():
+def test_the_cluster_secret_is_exempt():
     operator = Operator(has_cluster_secret=True, hosts={"192.0.2.1"})
     assert not locks_out("", NONE, operator)
-    assert locks_out("", NONE, operator, DYNAMIC_LIMITS - 1)
 
 
 def test_the_cause_is_named_and_comes_last():

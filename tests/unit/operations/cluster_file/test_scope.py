@@ -7,7 +7,6 @@ import re
 import pytest
 
 from raftkafka.model.api.scopes import SECTIONS
-from raftkafka.model.features import SUPPORTED
 from raftkafka.operations.cluster_file.connection import Operator
 from raftkafka.operations.cluster_file.contents import MistakesError
 from raftkafka.operations.cluster_file.plan.changes import Guard
@@ -36,7 +35,7 @@ def no_password(name, user):
 
 def planned(before, after, *, user="root", settings=None, held=None, **options):
     existing, wanted = [read(f"{each}\nversion: 1".encode()) for each in (before, after)]
-    state = State(contents=existing, feature_level=SUPPORTED.highest, held=held or {})
+    state = State(contents=existing, held=held or {})
     brokers = {1: {"super.users": "User:root"} | (settings or {})}
     return plan_of(wanted, state, brokers, Operator(user=user), password_of=no_password, **options)
 

@@ -29,7 +29,6 @@ from raftkafka.metadata.origins import own_origin
 from raftkafka.model.api.links import LOST_ACCESS
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.rights import AclBinding, AclResourceType
 from raftkafka.model.slices import sliced
 from raftkafka.model.source_rights import SourceAcls, SourceQuotas
@@ -244,14 +243,9 @@ class AclsAndQuotas:
         return [(LOST_ACCESS, each) for each in sliced(losses)]
 
     def _limits_of_this_cluster(self) -> list[str]:
-        limits = []
-        if not self._context.live.file.authorizer.class_name:
-            limits.append("this cluster has no authorizer, so it stores the ACLs without enforcing them")
-        if self._context.store.image.feature_level < LINK_MEMORY:
-            limits.append(
-                f"below feature level {LINK_MEMORY} a link can bring a revoked permission back; run rk cluster upgrade"
-            )
-        return limits
+        if self._context.live.file.authorizer.class_name:
+            return []
+        return ["this cluster has no authorizer, so it stores the ACLs without enforcing them"]
 
     def _refusal(self, kind: _Kind, error: ApiError) -> list[_Finding]:
         if error.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:

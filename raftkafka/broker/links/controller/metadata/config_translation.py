@@ -8,9 +8,8 @@ from typing import Final
 
 from raftkafka.metadata.links import follows
 from raftkafka.metadata.topic_configs import spelled, why_invalid, why_not_together
-from raftkafka.model.features import LINKS
 from raftkafka.ports.source import SourceConfig
-from raftkafka.settings.topics import TOPIC_CONFIGS, broker_value
+from raftkafka.settings.topics import TIERING_CONFIGS, TOPIC_CONFIGS, broker_value
 from raftkafka.settings.values import INT64_MAX, LogSettings
 
 _DIFFERENCE: Final = "message.timestamp.difference.max.ms"
@@ -27,7 +26,7 @@ _NO_LIMIT: Final = SourceConfig(str(INT64_MAX), False)
 
 
 def mirrored_configs(theirs: Mapping[str, SourceConfig], ours: LogSettings) -> tuple[dict[str, str], list[str]]:
-    """The configs for the mirror, and why the others cannot be set here."""
+    """The configs for the mirror, and why the others cannot be set here. `tiering.py` adds those of tiering."""
     configs: dict[str, str] = {}
     refusals = []
     for name, (given, is_own) in sorted({**theirs, **_timestamp_limits(theirs)}.items()):
@@ -38,7 +37,7 @@ def mirrored_configs(theirs: Mapping[str, SourceConfig], ours: LogSettings) -> t
                 configs[name] = value
             else:
                 refusals.append(wrong)
-    return spelled(configs, LINKS), refusals
+    return spelled({name: value for name, value in configs.items() if name not in TIERING_CONFIGS}), refusals
 
 
 def untold_configs(theirs: Mapping[str, SourceConfig]) -> list[str]:

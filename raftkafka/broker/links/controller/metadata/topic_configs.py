@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.metadata import tiering
-from raftkafka.broker.links.controller.metadata.config_translation import is_needed, mirrored_configs
+from raftkafka.broker.links.controller.metadata.config_translation import mirrored_configs
 from raftkafka.broker.links.controller.status.lag import Progress, partition_keys
 from raftkafka.broker.links.source_cluster import Remote, is_unsupported
 from raftkafka.broker.turns import in_slices
@@ -20,10 +20,8 @@ from raftkafka.metadata.commands import AlterTopicConfigs
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.links import follows
-from raftkafka.metadata.topic_configs import spelled, why_invalid, why_not_yet
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import LINKS, TIERING
 from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced
 from raftkafka.ports.source import SourceCluster, SourceConfig
@@ -38,8 +36,6 @@ KEEPS_ALL: Final = {"cleanup.policy": "delete", "retention.bytes": "-1", "retent
 WITHOUT_CONFIGS: Final = "to promote without them, add the topic to rk link alter --exclude-topics; it stays mirrored"
 
 _FOR_WRITERS: Final = ("max.message.bytes", "min.insync.replicas")
-_NEWER: Final = [name for name, each in TOPIC_CONFIGS.items() if LINKS < each.since_level != TIERING]
-"""`mirrored_configs` leaves these out, because a cluster with links may be too old for them."""
 _WORD: Final = re.compile(r"\w+(?:\.\w+)+")
 
 Told = Mapping[str, SourceConfig] | ApiError
@@ -61,10 +57,10 @@ def holds_up_mirror(error: ApiError) -> bool:
     return error.code.retriable or error.code.name.endswith(("AUTHORIZATION_FAILED", "AUTHENTICATION_FAILED"))
 
 
-def translated(told: Told, settings: LogSettings, held: Mapping[str, str], *, level: int, is_new: bool) -> Translation:
+def translated(told: Told, settings: LogSettings, held: Mapping[str, str], *, is_new: bool) -> Translation:
     """The configs that a mirror should have.
 
-    `held` are the configs of the topic here, and `is_new` is true if it becomes a mirror. `level` is our feature level.
+    `held` are the configs of the topic here, and `is_new` is true if it becomes a mirror.
 
     Raises:
         ApiError: `told` is a failure that waiting or an ACL can end.
@@ -72,7 +68,7 @@ def translated(told: Told, settings: LogSettings, held: Mapping[str, str], *, le
     if isinstance(told, ApiError) and holds_up_mirror(told):
         raise told
     theirs = {} if isinstance(told, ApiError) else told
-    configs, refusals = _settable(theirs, settings, level)
+    configs, refusals = mirrored_configs(theirs, settings)
     untold = [each for each in KEEPS_ALL if each not in theirs]
     result = Translation(configs={}, problems=[], notes=[])
     refused: set[str] = set()
@@ -102,26 +98,6 @@ def translated(told: Told, settings: LogSettings, held: Mapping[str, str], *, le
             f"the source does not tell {' and '.join(untold_for_writers)}, so the values here may differ"
         )
     return result
-
-
-def _settable(
-    theirs: Mapping[str, SourceConfig], settings: LogSettings, level: int
-) -> tuple[dict[str, str], list[str]]:
-    """As `mirrored_configs`, with the newer configs that this feature level allows."""
-    if not theirs:
-        return {}, []
-    configs, refusals = mirrored_configs(theirs, settings)
-    for name in _NEWER:
-        config = theirs.get(name)
-        if config is None or why_invalid(name, config.value) is not None:
-            continue
-        if not (config.is_own or is_needed(name, config.value, theirs, settings)):
-            continue
-        configs |= spelled({name: config.value}, level)
-        refusal = why_not_yet({name: config.value}, level)
-        if refusal:
-            refusals.append(refusal)
-    return configs, refusals
 
 
 def _untold(told: Told, names: Collection[str], configs: Mapping[str, str]) -> str:
@@ -186,7 +162,7 @@ class TopicConfigs:
         """As `translated`, with the configs of tiered storage."""
         context = self._context
         others = {key: value for key, value in held.items() if key not in tiering.DEFAULTS}
-        result = translated(told, context.live.log, others, level=context.store.image.feature_level, is_new=is_new)
+        result = translated(told, context.live.log, others, is_new=is_new)
         theirs = {} if isinstance(told, ApiError) else told
         of_tiering, why = tiering.tiering_of(context, name, theirs, held, result.configs)
         result.configs.update(of_tiering)

@@ -118,7 +118,7 @@ async def _check_logs(
             report = led.get(key)
             if report is None:
                 raise not_yet(f"the leader of {_name(source_partition)} here does not answer")
-            if report.problem == MISSES_TOMBSTONES:  # The metadata lacks this doubt, as it does below feature level 11.
+            if report.problem == MISSES_TOMBSTONES:  # The metadata does not have this doubt yet.
                 raise _keeps_deleted_keys(source_partition[0])
             _check_caught_up(source_partition, report, starts[source_partition], ends[key])
             # Sealing would end the leader's comparison. Under a quota, it may take longer than an attempt.

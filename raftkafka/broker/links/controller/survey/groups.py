@@ -107,7 +107,6 @@ def _unread(found: Findings, controller: LinkController, reading: Reading) -> No
 
 
 def _why_not_served(kind: str, settings: GroupSettings) -> str | None:
-    """Links need a higher feature level than any kind of group, so only settings can turn one off."""
     if kind == "streams":
         return (
             "is a streams group, which this cluster does not serve; its offsets follow, "
