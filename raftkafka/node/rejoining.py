@@ -27,7 +27,6 @@ from raftkafka.broker.replication.reconciler import Reconciler
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
-from raftkafka.model.features import UPKEEP
 from raftkafka.model.ids import NO_NODE, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced
 
@@ -163,9 +162,7 @@ class Rejoining:
     @property
     def _are_votes_returned(self) -> bool:
         is_repair = any(each.is_repaired and not each.has_vote for each in self._consensus.voters())
-        return (
-            self._returns_votes or is_repair or self._intends_own_return
-        ) and self._store.image.feature_level >= UPKEEP
+        return self._returns_votes or is_repair or self._intends_own_return
 
     @property
     def _intends_own_return(self) -> bool:

@@ -9,8 +9,6 @@ from random import Random
 import pytest
 
 from raftkafka.client import Admin, ApiError, NewTopic, Producer
-from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import METADATA_VERSION, SUPPORTED, FeatureRange
 from tests.simulation.stories.goals import holders, run, shown
 from tests.simulation.world import World
 
@@ -140,32 +138,6 @@ def test_a_voter_that_was_unregistered_during_a_pause_registers_again() -> None:
         await shown(world, lambda image: paused not in image.brokers)
         world.resume(paused)
         await shown(world, lambda image: image.is_active(paused))
-
-    run(world, scenario)
-
-
-def test_a_retired_broker_of_an_earlier_release_does_not_block_the_upgrade() -> None:
-    world = World(seed=4, nodes=1, observers=1)
-    for node in world.nodes.values():
-        node.features = FeatureRange(lowest=1, highest=4)
-
-    async def scenario(admin: Admin) -> None:
-        world.kill(2)
-        world.kill(1)
-        world.nodes[1].features = SUPPORTED
-        world.boot(1)
-        await shown(world, lambda image: image.brokers[1].features == SUPPORTED and image.active() == {1})
-        for refused, code in (
-            (admin.update_features({METADATA_VERSION: 5}), ErrorCode.FEATURE_UPDATE_FAILED),
-            (admin.balance_cluster(), ErrorCode.UNSUPPORTED_VERSION),
-        ):
-            with pytest.raises(ApiError) as error:
-                await refused
-            assert error.value.code is code
-        await admin.remove_brokers([2])
-        assert [each.node_id for each in (await admin.describe_cluster()).brokers] == [1]
-        assert await admin.update_features({METADATA_VERSION: 5}) == 5
-        await shown(world, lambda image: list(image.brokers) == [1])
 
     run(world, scenario)
 

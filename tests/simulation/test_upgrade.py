@@ -6,11 +6,11 @@ import pytest
 
 from raftkafka.client import Admin, ApiError
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import METADATA_VERSION, FeatureRange
+from raftkafka.model.features import METADATA_VERSION, SUPPORTED, FeatureRange
 from tests.simulation.world import World
 
-OLD = FeatureRange(lowest=1, highest=1)
-NEW = FeatureRange(lowest=1, highest=2)
+OLD = SUPPORTED
+NEW = FeatureRange(lowest=OLD.lowest, highest=OLD.highest + 1)
 
 
 async def ready(world: World) -> None:
@@ -39,8 +39,6 @@ async def raise_level(world: World, level: int) -> int:
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_a_rolling_upgrade_ends_with_the_level_and_an_old_node_stops_with_one_line(seed: int) -> None:
     world = World(seed=seed, observers=seed % 2)
-    for node in world.nodes.values():
-        node.features = OLD
     *rest, last = world.nodes
     levels: list[int] = []
 
@@ -51,15 +49,16 @@ def test_a_rolling_upgrade_ends_with_the_level_and_an_old_node_stops_with_one_li
         for node_id in rest:
             await upgrade(world, node_id, NEW)
         with pytest.raises(ApiError) as refused:
-            await raise_level(world, 2)
+            await raise_level(world, NEW.highest)
         # The current controller may be the old node itself.
         assert refused.value.code is ErrorCode.FEATURE_UPDATE_FAILED
-        assert "knows the levels 1 to 1, not 2" in refused.value.message
+        assert f"knows the levels {OLD}, not {NEW.highest}" in refused.value.message
         await upgrade(world, last, NEW)
-        levels.append(await raise_level(world, 2))
+        levels.append(await raise_level(world, NEW.highest))
         nodes = world.nodes.values()
         assert await world.until(
-            lambda: all(each.node is not None and each.node.image.feature_level == 2 for each in nodes), timeout_s=10
+            lambda: all(each.node is not None and each.node.image.feature_level == NEW.highest for each in nodes),
+            timeout_s=10,
         )
         # Downgrade: the old version must not guess the meaning of entries after the level change.
         world.kill(last)
@@ -68,8 +67,8 @@ def test_a_rolling_upgrade_ends_with_the_level_and_an_old_node_stops_with_one_li
         assert await world.until(lambda: not world.nodes[last].is_up, timeout_s=20), "the old node goes on"
 
     history = world.run(scenario())
-    assert levels == [2]
+    assert levels == [NEW.highest]
     (end,) = history.unexpected
     assert end.startswith(f"node{last} stopped of its own")
-    assert "feature level 2" in end
-    assert "1 to 1" in end
+    assert f"feature level {NEW.highest}" in end
+    assert str(OLD) in end

@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import replace
-from functools import partial
 
 from raftkafka.broker.controller.disk_watch import DiskWatch, require_reports
 from raftkafka.broker.controller.move_queue import COPIES_PER_BROKER_MAX
@@ -23,8 +22,6 @@ from raftkafka.metadata.image import Image
 from raftkafka.metadata.moves import Aim, Move, Sizes
 from raftkafka.metadata.upkeep import Upkeep
 from raftkafka.model.api import upkeep as api
-from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import UPKEEP
 from raftkafka.model.ids import NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.settings.values import ControllerSettings
@@ -51,12 +48,6 @@ class UpkeepRequests:
         def decide(image: Image) -> Decision:
             return upkeep.decide_goals(image, goals_at(image))
 
-        if image.feature_level < UPKEEP and not await in_slices(_removes_only_registrations, image, request):
-            raise ApiError(
-                ErrorCode.UNSUPPORTED_VERSION,
-                f"This needs feature level {UPKEEP}, and the cluster has {image.feature_level}. "
-                f"Upgrade all nodes, then run `rk cluster upgrade {UPKEEP}`.",
-            )
         wanted = replace(image, upkeep=await in_slices(goals_at, image))
         answer = api.AlterUpkeepResponse()
         if request.action is not api.UpkeepAction.CANCEL:
@@ -69,21 +60,9 @@ class UpkeepRequests:
         if request.validate_only:
             return answer
         mover.has_balanced &= request.action is not api.UpkeepAction.BALANCE
-        if image.feature_level >= UPKEEP:
-            await submit(decide)
-            mover.guard.lift_bars()
-        else:
-            await self._remove_at_once(upkeep.ids(request.node_ids), submit)
+        await submit(decide)
+        mover.guard.lift_bars()
         return answer
-
-    async def _remove_at_once(self, node_ids: Iterable[NodeId], submit: Submit) -> None:
-        """Remove stopped, empty brokers without storing a goal, which the feature level does not allow."""
-        for node_id in node_ids:
-            await self.mover.take_vote(node_id)
-            if node_id in self._store.image.members():
-                answer = await submit(partial(upkeep.decide_unregister, node_id=node_id, voters=self.mover.voters()))
-                if answer.error_code is not ErrorCode.NONE:
-                    raise ApiError(answer.error_code, answer.error_message or "")
 
     async def describe(self) -> api.DescribeUpkeepResponse:
         return await in_slices(self._progress, self._store.image)
@@ -103,7 +82,7 @@ class UpkeepRequests:
         reasons = [str(each) for each in (failed or down or found.obstacle, stuck, blocked) if each]
         return api.DescribeUpkeepResponse(
             error_message=None if goals.balancing else mover.queue.unevenness,
-            automatic=self._settings.auto_balance_enable and image.feature_level >= UPKEEP,
+            automatic=self._settings.auto_balance_enable,
             balancing=goals.balancing,
             balanced=mover.has_balanced and not goals.balancing,
             draining=listed(goals.draining),
@@ -118,13 +97,6 @@ class UpkeepRequests:
                 [api.BrokerMachine(node_id=at, machine=each.machine) for at, each in image.members().items()]
             ),
         )
-
-
-def _removes_only_registrations(image: Image, request: api.AlterUpkeep) -> bool:
-    named = set(request.node_ids)
-    if request.action is not api.UpkeepAction.REMOVE or not named.isdisjoint(image.active()):
-        return False
-    return all(named.isdisjoint(each.replicas) for _, each in sliced(image.partitions()))
 
 
 def _planned(

@@ -30,7 +30,6 @@ from raftkafka.metadata.moves import Aim, Survey
 from raftkafka.metadata.upkeep import Upkeep
 from raftkafka.model.api import Response
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import UPKEEP
 from raftkafka.model.ids import NodeId
 from raftkafka.ports.consensus import Consensus, NotLeaderError, OutcomeUnknownError
 from raftkafka.settings.values import ControllerSettings
@@ -107,8 +106,7 @@ class Mover:
 
     def _has_work(self, image: Image) -> bool:
         goals = image.upkeep
-        is_wanted = self._settings.auto_balance_enable or goals.balancing or goals.leaving or goals.throttled_rate
-        return image.feature_level >= UPKEEP and bool(is_wanted)
+        return bool(self._settings.auto_balance_enable or goals.balancing or goals.leaving or goals.throttled_rate)
 
     def voters(self) -> frozenset[NodeId]:
         """The nodes that have a vote, or are about to get theirs back."""

@@ -27,7 +27,6 @@ from raftkafka.metadata.upkeep import ReturningVoter
 from raftkafka.model.api import Response
 from raftkafka.model.api.upkeep import AlterUpkeepResponse
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import UPKEEP
 from raftkafka.model.ids import NodeId, RaftIndex
 from raftkafka.ports.consensus import Consensus, NotLeaderError, OutcomeUnknownError, RaftVoter, VoterState
 from raftkafka.settings.values import ControllerSettings
@@ -71,7 +70,7 @@ def next_step(
         if node_id in returning:
             return Step.REMOVE, node_id
     due = [each.node_id for each in voters if each.node_id in replaced and (automatic or each.is_repaired)]
-    if due and image.feature_level >= UPKEEP:
+    if due:
         return Step.RECORD, min(due)
     return None
 

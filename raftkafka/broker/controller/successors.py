@@ -28,7 +28,6 @@ from raftkafka.model.api.broker_lifecycle import BrokerHeartbeat
 from raftkafka.model.api.elections import ElectionType, ElectLeaders, ElectLeadersResponse
 from raftkafka.model.api.replicas import LOST, REPLICAS_MAX, ReplicaState, most_complete
 from raftkafka.model.errors import ApiError
-from raftkafka.model.features import LOG_STATE
 from raftkafka.model.ids import NO_NODE, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.peer import Peers
@@ -145,7 +144,7 @@ class Successors(Service):
         """Ask the replicas, and renew `found`. False if no partition can need a successor."""
         image = self._store.image
         found: dict[TopicIdPartition, ElectSuccessor] = {}
-        stranded = await in_slices(self._stranded, image) if image.feature_level >= LOG_STATE else []
+        stranded = await in_slices(self._stranded, image)
         for start in range(0, len(stranded), REPLICAS_MAX):
             some = dict(stranded[start : start + REPLICAS_MAX])
             nodes = {each for state in some.values() for each in state.replicas} & image.active()

@@ -26,7 +26,6 @@ from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.api.upkeep import DescribeUpkeepResponse
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import UPKEEP
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, NodeId, PartitionIndex, TopicId
 from raftkafka.model.risks import Assessment
@@ -131,7 +130,7 @@ async def survey(
     cluster, quorum = await admin.describe_cluster(), await admin.describe_quorum()
     has_controller = quorum.leader_id != NO_NODE
     upkeep, tiers, backup, offline, (files, answers, problems) = await asyncio.gather(
-        _if_told(admin.describe_upkeep() if has_controller and cluster.feature_level >= UPKEEP else None),
+        _if_told(admin.describe_upkeep() if has_controller else None),
         _if_told(admin.describe_tiers(())),
         _if_told(admin.describe_backup() if has_controller else None),
         _if_told(admin.describe_replicas()),

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class UpkeepAdministration(ControllerCalls):
-    """The `Admin` methods that give the controller a goal. They need feature level 5, except to remove an empty broker.
+    """The `Admin` methods that give the controller a goal.
 
     `throttled_rate` is the number of bytes per second that each broker may receive for moves; 0 keeps the current or
     configured rate. With `validate_only`, a method returns the plan and changes nothing.

@@ -11,16 +11,14 @@ from collections.abc import Set as AbstractSet
 from dataclasses import replace
 
 from raftkafka.metadata import reassignment
-from raftkafka.metadata.commands import Command, ForgetBroker, NameMachine, ReassignPartition, RegisterBroker, SetUpkeep
+from raftkafka.metadata.commands import Command, ForgetBroker, NameMachine, ReassignPartition, SetUpkeep
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.decide.brokers import NAME_CHARS_MAX
-from raftkafka.metadata.image import RETIRED, Image
+from raftkafka.metadata.image import Image
 from raftkafka.metadata.moves import Aim, Move
 from raftkafka.metadata.upkeep import Upkeep
 from raftkafka.model.api import upkeep as api
-from raftkafka.model.encoding.fields import INT32_MAX
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import UPKEEP, FeatureRange
 from raftkafka.model.ids import NO_NODE, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced
 
@@ -149,9 +147,6 @@ def decide_unregister(
 ) -> Decision[api.UnregisterBrokerResponse]:
     """Remove an empty broker from the image.
 
-    Below level 5 a last registration replaces the broker's own. It supports every level, so a broker that was never
-    upgraded cannot block the upgrade that would allow its removal. Earlier releases see a fenced broker.
-
     Raises:
         ApiError: see `UnregisterBrokerResponse`.
     """
@@ -171,17 +166,7 @@ def decide_unregister(
             ErrorCode.INVALID_REQUEST,
             f"Broker {node_id} is a running voter. `rk cluster remove {node_id}` takes its vote first.",
         )
-    command: Command = ForgetBroker(node_id=node_id, epoch=broker.epoch)
-    if image.feature_level < UPKEEP:
-        if broker.active:
-            raise ApiError(ErrorCode.INVALID_REQUEST, f"Broker {node_id} is running. Stop it first.")
-        command = RegisterBroker(
-            node_id=node_id,
-            incarnation_id=RETIRED,
-            listeners=broker.listeners,
-            replaces=broker.epoch,
-            features=FeatureRange(lowest=1, highest=INT32_MAX),
-        )
+    command = ForgetBroker(node_id=node_id, epoch=broker.epoch)
 
     def respond(after: Image) -> api.UnregisterBrokerResponse:
         if node_id in after.members():

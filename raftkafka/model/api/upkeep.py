@@ -109,9 +109,8 @@ class AlterUpkeepResponse(Response):
     `copy_count` new replicas with `copy_bytes` in all; a move that only changes the preferred leader copies nothing.
 
     BROKER_ID_NOT_REGISTERED: an unknown node. INVALID_REPLICATION_FACTOR: too few brokers would remain for a topic.
-    BROKER_NOT_AVAILABLE: a broker is down, so the cluster cannot be balanced. UNSUPPORTED_VERSION: the feature level is
-    below 5, which allows only the removal of stopped, empty brokers. Without an error, `error_message` holds the
-    `warning`.
+    BROKER_NOT_AVAILABLE: a broker is down, so the cluster cannot be balanced.
+    Without an error, `error_message` holds the `warning`.
     """
 
     error_code: ErrorCode = ErrorCode.NONE

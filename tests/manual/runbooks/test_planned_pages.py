@@ -151,9 +151,7 @@ class Versions:
         for copy in (old, new):
             shutil.copytree(ROOT / "raftkafka", copy, ignore=shutil.ignore_patterns("__pycache__"))
         replaced(new / "__init__.py", f'"{__version__}"', f'"{self.NEW}"')
-        replaced(old / "model" / "features.py", f"highest={SUPPORTED.highest}", "highest=3")  # the first with users
-        # The copy still declares the topic configs of later levels, which a real release would lack.
-        replaced(old / "settings" / "topics" / "__init__.py", "since_level <= SUPPORTED.highest", "since_level")
+        replaced(new / "model" / "features.py", f"highest={SUPPORTED.highest}", f"highest={SUPPORTED.highest + 1}")
         self.choose(self.OLD)
 
     def choose(self, version: str) -> None:
@@ -192,7 +190,7 @@ async def test_another_version_and_back_while_records_come_in(new_site: ClusterF
         installed.choose(installed.OLD)
         cluster.start(node_id)
         assert await cluster.exit_code(node_id) == 1
-        assert f"feature level {SUPPORTED.highest}" in cluster.last_words(node_id)
+        assert f"feature level {SUPPORTED.highest + 1}" in cluster.last_words(node_id)
         installed.choose(installed.NEW)
         cluster.start(node_id)
         await cluster.ready(node_id)

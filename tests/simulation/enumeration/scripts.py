@@ -172,20 +172,19 @@ async def min_isr_1(cluster: Cluster) -> None:
 
 
 async def upgrade(cluster: Cluster) -> None:
-    """The feature level rises from the previous one, and the next checkpoint converts the files."""
+    """The feature level rises to that of a later release."""
     cluster.configure("replica", high_watermark_checkpoint_interval_ms=2 * UPKEEP_MS)
-    for node in cluster.nodes.values():
-        node.features = replace(SUPPORTED, highest=SUPPORTED.highest - 1)
+    later = replace(SUPPORTED, highest=SUPPORTED.highest + 1)
     client, topic, producer = await _prepare_history(cluster)
     for node in cluster.nodes.values():
         await cluster.shut_down(node.node_id)
-        node.features = SUPPORTED
+        node.features = later
         await cluster.start()
         await cluster.until_healthy()
     for _ in range(3):
         await client.append(topic, producer, size=0)
     cluster.begin()
-    update = FeatureUpdate(feature=METADATA_VERSION, max_version_level=SUPPORTED.highest)
+    update = FeatureUpdate(feature=METADATA_VERSION, max_version_level=later.highest)
     await client.at_any_node(UpdateFeatures(updates=(update,)))
     await asyncio.sleep(3 * UPKEEP_MS / 1000)
     await client.append(topic, producer)

@@ -11,6 +11,7 @@ import pytest
 from raftkafka.metadata.commands import InitializeCluster, SetUpkeep
 from raftkafka.metadata.upkeep import NO_UPKEEP, ReturningVoter
 from raftkafka.model.errors import StorageError
+from raftkafka.model.features import SUPPORTED
 from raftkafka.model.ids import NodeId
 from raftkafka.node.rejoining import FAULT_PATIENCE_S, Rejoining
 
@@ -22,7 +23,7 @@ class Node:
 
     def __init__(self, world) -> None:
         self.world = world
-        world.commit(InitializeCluster(cluster_id="cluster", feature_level=5))
+        world.commit(InitializeCluster(cluster_id="cluster", feature_level=SUPPORTED.highest))
         world.start_brokers(1, 2, 3)
         self.raft = SimpleNamespace(has_applied_voters=True, has_vote=True, has_lost_vote=False, voters=tuple)
         self.log = SimpleNamespace(offline=None, lacks_space=False)

@@ -36,6 +36,7 @@ from raftkafka.model.api.transactions import (
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError
 from raftkafka.model.errors import ErrorCode as E
+from raftkafka.model.features import SUPPORTED
 from raftkafka.model.rights import CLUSTER_NAME, AclBinding, AclFilter
 from raftkafka.model.rights import AclOperation as Op
 from raftkafka.model.rights import AclResourceType as Kind
@@ -63,7 +64,9 @@ def acl(operation, name="orders", kind=Kind.TOPIC):
 @pytest.fixture
 async def secured(world):
     """Node 1 is the controller. `world.checked` applies the rules of the receiving node to a request of Ann."""
-    world.commit(InitializeCluster(cluster_id="cluster", feature_level=4), TakeOffice(node_id=1, epoch=100))
+    world.commit(
+        InitializeCluster(cluster_id="cluster", feature_level=SUPPORTED.highest), TakeOffice(node_id=1, epoch=100)
+    )
     world.start_brokers(1)
     authorizer = Authorizer(settings=AuthorizerSettings(class_name="x"), store=world.store, now=lambda: 0.0)
     world.controller.guard = ChangeRights(authorizer=authorizer, settings=world.settings)

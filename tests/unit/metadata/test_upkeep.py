@@ -5,12 +5,22 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.metadata import command_codec, moves, snapshot
-from raftkafka.metadata.commands import AlterBrokerConfigs, ForgetBroker, NameMachine, SetFeatureLevel, SetUpkeep
+from raftkafka.metadata.commands import (
+    AlterBrokerConfigs,
+    ForgetBroker,
+    NameMachine,
+    RegisterBroker,
+    SetFeatureLevel,
+    SetUpkeep,
+)
 from raftkafka.metadata.decide import upkeep
 from raftkafka.metadata.decide.available_brokers import brokers_for
+from raftkafka.metadata.image import RETIRED
 from raftkafka.metadata.upkeep import NO_UPKEEP, ReturningVoter, Upkeep
 from raftkafka.model.api.upkeep import AlterUpkeep, UpkeepAction
+from raftkafka.model.encoding.fields import INT32_MAX
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import SUPPORTED, FeatureRange
 
 BALANCE, DRAIN, REMOVE, CANCEL = UpkeepAction
 
@@ -110,10 +120,31 @@ def test_a_broker_that_is_needed_is_not_unregistered(four, node_id, words):
         upkeep.decide_unregister(four.image, node_id, voters={4})
 
 
+def retire(cluster, node_id):
+    """As earlier releases have unregistered a broker below feature level 5."""
+    cluster.start(node_id)
+    cluster.fence(node_id)
+    broker, every_level = cluster.image.brokers[node_id], FeatureRange(lowest=1, highest=INT32_MAX)
+    cluster.apply(
+        RegisterBroker(
+            node_id=node_id,
+            incarnation_id=RETIRED,
+            listeners=broker.listeners,
+            replaces=broker.epoch,
+            features=every_level,
+        )
+    )
+
+
+def test_a_retired_broker_is_hidden_and_then_forgotten_when_the_level_rises(cluster):
+    retire(cluster, 4)
+    assert (list(cluster.image.brokers), list(cluster.image.members())) == ([1, 2, 3, 4], [1, 2, 3])
+    cluster.apply(SetFeatureLevel(level=SUPPORTED.highest, replaces=1))
+    assert list(cluster.image.brokers) == [1, 2, 3]
+
+
 def test_a_retired_broker_that_an_earlier_release_gave_replicas_can_be_removed_after_the_upgrade(cluster):
-    cluster.start(4)
-    cluster.fence(4)
-    cluster.apply(*upkeep.decide_unregister(cluster.image, 4, voters={1}).commands)
+    retire(cluster, 4)
     cluster.create("t", (1, 2, 4))
     cluster.apply(SetFeatureLevel(level=5, replaces=1))
     ask(cluster, REMOVE, 4)

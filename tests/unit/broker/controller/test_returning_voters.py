@@ -12,6 +12,7 @@ from raftkafka.metadata.commands import InitializeCluster, SetUpkeep
 from raftkafka.metadata.upkeep import ReturningVoter
 from raftkafka.model.api.quorum import RemoveRaftVoter
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import SUPPORTED
 from raftkafka.model.ids import NodeId, RaftIndex
 from raftkafka.ports.consensus import RaftVoter, VoterState
 
@@ -21,7 +22,7 @@ LONG_S = 60
 class Cluster:
     """Gives the world's Raft a voter set with disks. Node 1 is the controller."""
 
-    def __init__(self, world, voters: int, level: int) -> None:
+    def __init__(self, world, voters: int) -> None:
         self.world, self.raft = world, world.consensus
         self.disks = dict.fromkeys(range(1, voters + 1), 0)
         self.votes = dict(self.disks)
@@ -32,7 +33,7 @@ class Cluster:
         for name in ("voters", "is_connected", "locate", "add_voter", "remove_voter"):
             setattr(self.raft, name, getattr(self, name))
         world.peers.alive = lambda node: True
-        world.commit(InitializeCluster(cluster_id="cluster", feature_level=level))
+        world.commit(InitializeCluster(cluster_id="cluster", feature_level=SUPPORTED.highest))
         world.start_brokers(*self.disks)
         self.raft.elect(1)
 
@@ -86,9 +87,9 @@ class Cluster:
 
 @pytest.fixture
 def start(make_world):
-    async def start(voters=3, *, level=5, automatic=True):
+    async def start(voters=3, *, automatic=True):
         world = make_world(controller={"broker_session_timeout_ms": 400_000, "auto_balance_enable": automatic})
-        cluster = Cluster(world, voters, level)
+        cluster = Cluster(world, voters)
         await world.until(lambda: world.controller.active)
         return cluster
 
@@ -102,9 +103,8 @@ async def test_new_disks_get_their_votes_one_at_a_time(start):
     assert await cluster.settled() == ("-4 +4 -5 +5", [])
 
 
-@pytest.mark.parametrize("off", [{"automatic": False}, {"level": 4}])
-async def test_it_needs_the_setting_and_the_feature_level(start, off):
-    cluster = await start(**off)
+async def test_it_needs_the_setting(start):
+    cluster = await start(automatic=False)
     cluster.new_disk(3)
     assert await cluster.settled() == ("", [])
 

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Final
 
 from raftkafka.cli.commands.cluster.upkeep.goals import Goal, State
 from raftkafka.cli.commands.cluster.upkeep.report import progress_text
-from raftkafka.model.api.upkeep import DescribeUpkeepResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.terminal.live_line import LiveLine
 from raftkafka.terminal.output import printable, sentence
@@ -29,7 +28,7 @@ async def follow(admin: Admin, goal: Goal) -> State:
     try:
         while True:
             try:
-                upkeep = await _upkeep(admin)
+                upkeep = await admin.describe_upkeep()
                 state = await goal.state(admin, upkeep)
             except ApiError as error:
                 if error.code not in _PASSING:
@@ -47,12 +46,3 @@ async def follow(admin: Admin, goal: Goal) -> State:
             await asyncio.sleep(POLL_S)
     finally:
         live.close()
-
-
-async def _upkeep(admin: Admin) -> DescribeUpkeepResponse:
-    try:
-        return await admin.describe_upkeep()
-    except ApiError as error:
-        if error.code is not ErrorCode.UNSUPPORTED_VERSION:
-            raise
-        return DescribeUpkeepResponse()  # below feature level 5 there are no goals, and a removal is immediate
