@@ -5,13 +5,13 @@ Invariant: a failure's text is one short line without the secrets of the request
 
 from __future__ import annotations
 
+import asyncio
 import html
 import json
 import re
 import time
 from base64 import b64decode
 from collections.abc import Iterator
-from concurrent.futures import Executor
 from contextlib import suppress
 from email.utils import mktime_tz, parsedate_tz
 from http import HTTPStatus
@@ -20,7 +20,7 @@ from typing import Final
 from urllib.parse import parse_qsl, quote, quote_plus, unquote_plus, urlsplit
 
 from raftkafka.client.http_proxies import proxy_of
-from raftkafka.client.http_request import HttpLimits, HttpRequest, HttpResponse, NoResponseError, send_in_thread
+from raftkafka.client.http_request import HttpLimits, HttpRequest, HttpResponse, NoResponseError, send
 from raftkafka.model.escaping import printable
 
 RETRY_AFTER_S_MAX: Final = 300.0
@@ -58,14 +58,14 @@ class ServiceError(Exception):
 
 
 async def ask(
-    request: HttpRequest, limits: HttpLimits, *, threads: Executor | None = None, quotes_pages: bool = True
+    request: HttpRequest, limits: HttpLimits, *, turns: asyncio.Semaphore | None = None, quotes_pages: bool = True
 ) -> HttpResponse:
     """Make one attempt, and return a response with a status of 2xx. Raises ServiceError.
 
-    For `quotes_pages`, see `reason_in`.
+    For `turns`, see `send`. For `quotes_pages`, see `reason_in`.
     """
     try:
-        response = await send_in_thread(request, limits, threads)
+        response = await send(request, limits, turns)
     except NoResponseError as error:
         reason = f"{error}{_route_of(request)}"
         raise ServiceError(reason, is_final=error.is_final, may_have_acted=error.was_sent) from None

@@ -1,7 +1,7 @@
 """Chooses the proxy of a request to an outside service. Layer 3.
 
 The environment decides, by `http_proxy`, `https_proxy` and `no_proxy`. Invariant: a request to loopback uses no proxy,
-because the proxy would reach its own machine.
+because the proxy would reach its own machine. httpx2's own choice lacks that rule, and does not name the proxy.
 """
 
 from __future__ import annotations
@@ -9,19 +9,27 @@ from __future__ import annotations
 import urllib.request
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
-from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import quote, urlsplit
 
 
-def proxy_of(url: str) -> str | None:
-    """The host and port of the proxy for `url`, without its login. None if the request goes directly."""
+def proxy_url_of(url: str) -> str | None:
+    """The URL of the proxy for `url`, with its login. None if the request goes directly."""
     parts, proxies = urlsplit(url), urllib.request.getproxies()
     proxy = proxies.get(parts.scheme)
     if not proxy or _is_exempt(parts.hostname or "", proxies.get("no", "")):
         return None
     if urllib.request.proxy_bypass(parts.netloc):
         return None
-    return proxy.rpartition("@")[2].rpartition("//")[2].rstrip("/")
+    scheme, rest = proxy.split("://", 1) if "://" in proxy else ("http", proxy)
+    # A "#" or "/" in the password would otherwise end the host, and make a host of the user's name.
+    login, at, address = rest.rpartition("@")
+    return f"{scheme}://{quote(login, safe=':%')}{at}{address}"
+
+
+def proxy_of(url: str) -> str | None:
+    """The host and port of that proxy, for messages."""
+    proxy = proxy_url_of(url)
+    return proxy and proxy.rpartition("@")[2].rpartition("//")[2].rstrip("/")
 
 
 def _is_exempt(host: str, no_proxy: str) -> bool:
@@ -36,12 +44,3 @@ def _is_exempt(host: str, no_proxy: str) -> bool:
             if address in ip_network(entry.strip(), strict=False):
                 return True
     return address.is_loopback or address.is_unspecified
-
-
-class Proxies(urllib.request.ProxyHandler):
-    """Applies `proxy_of` to a request and to each of its redirects."""
-
-    def proxy_open(self, req: urllib.request.Request, proxy: str, type: str) -> Any:  # noqa: A002 - the base class
-        if proxy_of(req.full_url) is None:
-            return None
-        return super().proxy_open(req, proxy, type)

@@ -1,39 +1,49 @@
-"""Makes raftkafka's HTTP requests with the standard library, each within the limits that its caller names. Layer 3.
+"""Makes raftkafka's HTTP requests with httpx2, each within the limits that its caller names. Layer 3.
 
-Invariants: a request ends at its deadline, even if the server sends a byte now and then. No more of a response is read
-than its limit allows. A failure is an OSError that quotes no header, body or URL, because these may hold secrets.
+Invariants: a request ends at its deadline, even if the server sends a byte now and then. No more of a response is kept
+than its limit allows, and none is decompressed. Neither a failure nor a log line quotes a header, a body or a URL,
+because these may hold secrets.
 
-urllib has only a timeout for each wait, and no limit on sizes. So `_Exchange` keeps a handle on the socket, which another
-thread shuts down at the deadline, and `_MeteredStream` counts the bytes below the HTTP parser.
+Requests go to httpx2's transport. Its client would log each URL, and send headers and bodies after a redirect.
 """
 
 from __future__ import annotations
 
 import asyncio
-import io
+import logging
+import os
 import re
 import socket
 import ssl
-import threading
-import time
-import urllib.request
+from asyncio.tasks import sleep
 from collections.abc import Mapping, Sequence
-from concurrent.futures import Executor
-from contextlib import closing, suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import aclosing, nullcontext
+from contextvars import ContextVar
 from dataclasses import dataclass, field
-from functools import partial
-from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection, IncompleteRead, InvalidURL
-from typing import Any, Final
-from urllib.error import HTTPError, URLError
-from urllib.parse import urlsplit
+from http import HTTPStatus
+from string import punctuation
+from typing import TYPE_CHECKING, Final
+from urllib.parse import SplitResult, quote, urljoin, urlsplit
 
 from raftkafka import __version__
-from raftkafka.client.http_proxies import Proxies
+from raftkafka.client.http_proxies import proxy_url_of
+from raftkafka.model.escaping import printable
 
-_PIECE_BYTES: Final = 256 << 10
+if TYPE_CHECKING:
+    import httpx2
+
 TOO_LATE: Final = "no answer in time"
 TOO_LARGE: Final = "its answer has more than"
-_REFUSED_TUNNEL: Final = re.compile(r"Tunnel connection failed: 4(?!08|29)")
+REDIRECTS_MAX: Final = 10
+_INVALID: Final = "a URL or a header is not valid"
+_NEEDS_BODY: Final = (HTTPStatus.TEMPORARY_REDIRECT, HTTPStatus.PERMANENT_REDIRECT)
+_REDIRECTS: Final = (HTTPStatus.MOVED_PERMANENTLY, HTTPStatus.FOUND, HTTPStatus.SEE_OTHER, *_NEEDS_BODY)
+_REFUSED_TUNNEL: Final = re.compile(r"4(?!08|29)")
+
+# At the level DEBUG the library logs headers. The requests of an application stay in its log.
+_is_our_request: Final = ContextVar("is_our_request", default=False)
+logging.getLogger("httpcore2.http11").addFilter(lambda _: not _is_our_request.get())
 
 
 class NoResponseError(OSError):
@@ -57,9 +67,7 @@ class HttpLimits:
     wait_s: float
     """The time for one attempt to connect, and the longest silence of the server."""
     response_bytes: int
-    """The largest response, with its headers. A larger one is an error."""
-    first_bytes: int | None = None
-    """If this is set, only so many bytes of the body are read, and the rest is ignored."""
+    """The largest body. A larger one is an error. The library limits the headers."""
     is_outside: bool = False
     """Whether the server is an outside service. The environment's proxies then apply, and the request names raftkafka."""
     follows_redirects: bool = False
@@ -95,236 +103,161 @@ def origin(scheme: str, host: str, port: int) -> str:
     return f"{scheme}://{host}:{port}"
 
 
-def send(request: HttpRequest, limits: HttpLimits) -> HttpResponse:
-    """Make a request in this thread. Only the lookup of a host name can outlast the deadline. Raises NoResponseError."""
-    exchange = _Exchange(request, limits)
-    watchdog = threading.Timer(limits.total_s, exchange.abort)
-    watchdog.daemon = True
-    watchdog.start()
-    try:
-        return exchange.run()
-    finally:
-        watchdog.cancel()
-        watchdog.join()
+async def send(request: HttpRequest, limits: HttpLimits, turns: asyncio.Semaphore | None = None) -> HttpResponse:
+    """Make a request. The wait for one of `turns` counts towards its deadline. Raises NoResponseError.
 
-
-async def send_in_thread(request: HttpRequest, limits: HttpLimits, threads: Executor | None = None) -> HttpResponse:
-    """Make a request in one of `threads`, by default the event loop's. Raises NoResponseError.
-
-    The wait for a free thread counts towards the deadline. A cancelled call closes its connection.
+    A cancelled call closes its connection.
     """
-    exchange = _Exchange(request, limits)
+    token = _is_our_request.set(True)
     try:
-        async with asyncio.timeout(limits.total_s):
-            return await asyncio.get_running_loop().run_in_executor(threads, exchange.run)
+        async with asyncio.timeout(limits.total_s), turns or nullcontext():
+            return await _follow_redirects(request, limits)
     except TimeoutError:
         raise NoResponseError(TOO_LATE) from None
+    except NoResponseError:
+        raise
+    except OSError as error:  # for example, no file descriptor is left
+        raise NoResponseError(str(error)) from None
+    except ValueError:
+        raise NoResponseError(_INVALID, is_final=True) from None
     finally:
-        exchange.abort()
+        _is_our_request.reset(token)
 
 
-class _Exchange(urllib.request.AbstractHTTPHandler, urllib.request.BaseHandler):
-    """One request with its redirects, and the handler that opens urllib's connections for it. Any thread may abort it."""
-
-    def __init__(self, request: HttpRequest, limits: HttpLimits) -> None:
-        super().__init__()
-        self._request = request
-        self._limits = limits
-        self._deadline = time.monotonic() + limits.total_s
-        self._lock = threading.Lock()
-        self._is_aborted = self._has_connected = False
-        self._handle: socket.socket | None = None
-        """A duplicate of the current socket. TLS replaces the original object, and urllib closes it early."""
-
-    def run(self) -> HttpResponse:
-        """Block until the response has been read. Raises NoResponseError."""
-        try:
-            response = self._read_response()
-        except (OSError, ValueError, HTTPException) as error:
-            if self._is_aborted:
-                raise NoResponseError(TOO_LATE) from None
-            raise NoResponseError(_reason_of(error), is_final=_is_final(error), was_sent=self._has_connected) from None
-        finally:
-            self._keep_handle(None)
-            del self.parent  # The opener and this handler form a cycle.
-        if self._is_aborted:
-            # A body without a length ends with its connection, so an aborted one looks complete.
-            raise NoResponseError(TOO_LATE)
-        return response
-
-    def abort(self) -> None:
-        """End the wait that `run` is in, and forbid further connections."""
-        with self._lock:
-            self._is_aborted = True
-            if self._handle is not None:
-                with suppress(OSError):
-                    self._handle.shutdown(socket.SHUT_RDWR)
-
-    def _read_response(self) -> HttpResponse:
-        opener = _opener(self, self._limits)
-        request = urllib.request.Request(self._request.url, self._request.body, method=self._request.method)  # noqa: S310
-        if request.type not in ("http", "https"):
-            raise NoResponseError("the URL must begin with https:// or http://", is_final=True)
-        for name, value in self._request.headers:
-            request.add_unredirected_header(name, value)
-
-        with closing(opener.open(request, timeout=self._limits.wait_s)) as response:
-            if self._limits.first_bytes is None:
-                body = _whole_body(response)
-            else:
-                body = response.read(self._limits.first_bytes)
-            headers = {name.lower(): value for name, value in response.headers.items()}
-            return HttpResponse(status=response.status, reason=response.reason, headers=headers, body=body)
-
-    # urllib finds these four methods by their names.
-
-    http_request = urllib.request.AbstractHTTPHandler.do_request_
-    https_request = urllib.request.AbstractHTTPHandler.do_request_
-
-    def http_open(self, request: urllib.request.Request) -> HTTPResponse:
-        return self.do_open(partial(self._connection, HTTPConnection), request)
-
-    def https_open(self, request: urllib.request.Request) -> HTTPResponse:
-        return self.do_open(partial(self._connection, HTTPSConnection), request, context=self._request.tls)
-
-    def _connection(self, kind: type[HTTPConnection], host: str, **options: Any) -> HTTPConnection:
-        connection: Any = kind(host, **options)
-        # No public hook sees the socket before a proxy's tunnel, which could hold up the request too.
-        connection._create_connection = self._connect
-        connection.response_class = partial(_metered_response, self._limits.response_bytes)
-        return connection  # type: ignore[no-any-return]
-
-    def _connect(self, address: tuple[str, int], *_ignored: object) -> socket.socket:
-        """Like `socket.create_connection`, but `abort` can end each attempt."""
-        reason = "the host has no address"
-        for family, kind, protocol, _, target in socket.getaddrinfo(*address, type=socket.SOCK_STREAM):
-            try:
-                return self._connect_to(socket.socket(family, kind, protocol), target)
-            except OSError as error:
-                reason = _reason_of(error)
-        raise OSError(reason)
-
-    def _connect_to(self, connection: socket.socket, target: Any) -> socket.socket:
-        try:
-            self._keep_handle(connection.dup())
-            left_s = self._deadline - time.monotonic()
-            if self._is_aborted or left_s <= 0:
-                raise TimeoutError
-            connection.settimeout(min(self._limits.wait_s, left_s))
-            connection.connect(target)
-            self._has_connected = True
-            if self._is_aborted:
-                raise TimeoutError  # A shutdown before the connection may have had no effect.
-            connection.settimeout(self._limits.wait_s)
-        except BaseException:
-            connection.close()
-            raise
-        return connection
-
-    def _keep_handle(self, handle: socket.socket | None) -> None:
-        with self._lock:
-            if self._handle is not None:
-                self._handle.close()
-            self._handle = handle
+def send_blocking(request: HttpRequest, limits: HttpLimits) -> HttpResponse:
+    """Like `send`. Only the lookup of a host name can outlast the deadline."""
+    # The caller's thread may have a running event loop.
+    with ThreadPoolExecutor(1, thread_name_prefix="raftkafka-http") as thread:
+        return thread.submit(lambda: asyncio.run(send(request, limits))).result()
 
 
-class _MeteredStream(io.RawIOBase):
-    """The bytes of a socket, up to a limit. The parser above it cannot be led to read more, whatever the framing says."""
-
-    def __init__(self, stream: io.RawIOBase, bytes_max: int) -> None:
-        self._stream = stream
-        self._bytes_max = bytes_max
-        self._bytes_read = 0
-
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, buffer: Any) -> int:
-        count = self._stream.readinto(buffer) or 0
-        self._bytes_read += count
-        if self._bytes_read > self._bytes_max:
-            raise NoResponseError(f"{TOO_LARGE} {self._bytes_max} bytes", is_final=True)
-        return count
-
-    def close(self) -> None:
-        self._stream.close()
-        super().close()
+async def _follow_redirects(request: HttpRequest, limits: HttpLimits) -> HttpResponse:
+    for _ in range(1 + REDIRECTS_MAX):
+        response = await _exchange(request, limits)
+        if not (limits.follows_redirects and _is_redirect(response.status, response.headers)):
+            return response
+        url = urljoin(request.url, quote(response.headers["location"], safe=punctuation))
+        # What was requested with TLS must not arrive without it.
+        is_safe = urlsplit(url).scheme in (urlsplit(request.url).scheme, "https")
+        if not is_safe or (request.method != "GET" and response.status in _NEEDS_BODY):
+            break
+        request = HttpRequest(url=url, tls=request.tls)
+    raise NoResponseError(f"HTTP {response.status}: the redirect cannot be followed", is_final=True)
 
 
-def _whole_body(response: HTTPResponse) -> bytes:
-    """Read in pieces: one `read` would allocate whatever length the server announces."""
-    body = io.BytesIO()
-    while piece := response.read(_PIECE_BYTES):
-        body.write(piece)
-    if response.length:
-        raise IncompleteRead(b"")
-    return body.getvalue()
+def _is_redirect(status: int, headers: Mapping[str, str]) -> bool:
+    return status in _REDIRECTS and "location" in headers
 
 
-def _metered_response(bytes_max: int, connection: socket.socket, *arguments: Any, **options: Any) -> HTTPResponse:
-    response: Any = HTTPResponse(connection, *arguments, **options)
-    response.fp = io.BufferedReader(_MeteredStream(response.fp.detach(), bytes_max))
-    return response  # type: ignore[no-any-return]
+async def _exchange(request: HttpRequest, limits: HttpLimits) -> HttpResponse:
+    """One request on a connection of its own."""
+    # The first import of the library, and the loading of the system's authorities, would each stall the event loop.
+    transport, outgoing = await asyncio.to_thread(_prepare, request, limits)
+    import httpx2
+
+    try:
+        async with transport, aclosing(await transport.handle_async_request(outgoing)) as response:
+            status, headers = response.status_code, dict(response.headers)
+            is_followed = limits.follows_redirects and _is_redirect(status, headers)
+            body = b"" if is_followed else await _body_of(response, limits.response_bytes)
+    except httpx2.TransportError as error:
+        raise _failure_of(error) from None
+    return HttpResponse(status=status, reason=response.reason_phrase, headers=headers, body=body)
 
 
-class _SafeRedirects(urllib.request.HTTPRedirectHandler):
-    """Follows redirects, except that what was requested with TLS must not arrive without it."""
+def _prepare(request: HttpRequest, limits: HttpLimits) -> tuple[httpx2.AsyncHTTPTransport, httpx2.Request]:
+    """Raises NoResponseError, or ValueError if a URL or a header is not valid."""
+    import httpx2
 
-    def redirect_request(  # noqa: PLR0917 - the signature of the base class
-        self, req: urllib.request.Request, fp: Any, code: int, msg: str, headers: Any, newurl: str
-    ) -> urllib.request.Request | None:
-        # Not `req.type`, which a proxy changes.
-        if urlsplit(newurl).scheme not in (urlsplit(req.full_url).scheme, "https"):
-            return None
-        fp.close()  # The base class would read the body of the redirect, with whatever length it announces.
-        req.remove_header("Proxy-authorization")  # The next request may go past the proxy.
-        return super().redirect_request(req, fp, code, msg, headers, newurl)
+    url = _checked(request.url, "the URL")
+    if url.username is not None:
+        raise ValueError
+    proxy = proxy_url_of(request.url) if limits.is_outside else None
+    if proxy is not None:
+        _checked(proxy, "the proxy's URL")
 
-    def http_error_default(self, _request: urllib.request.Request, response: HTTPResponse, *_: object) -> HTTPResponse:
-        """Return every other status to the caller, instead of raising it."""
-        return response
-
-
-def _opener(exchange: _Exchange, limits: HttpLimits) -> urllib.request.OpenerDirector:
-    """An opener without urllib's default handlers, which would also open files and FTP."""
-    opener = urllib.request.OpenerDirector()
-    opener.add_handler(exchange)
-    opener.add_handler(urllib.request.UnknownHandler())
-    if limits.is_outside:
-        opener.addheaders = [("User-Agent", f"raftkafka/{__version__}")]
-        opener.add_handler(Proxies())
+    if url.scheme == "https":
+        tls = request.tls or ssl.create_default_context()
     else:
-        opener.addheaders = []  # Kubernetes would record a User-Agent as the manager of the changed fields.
-    if limits.follows_redirects:
-        opener.add_handler(urllib.request.HTTPErrorProcessor())
-        opener.add_handler(_SafeRedirects())
-    return opener
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # not used, but the library would load authorities for its own
+
+    # The library would drop a segment "." from the path, and so address another subject of a registry.
+    target = (url.path or "/") + (url.query and f"?{url.query}")
+    extensions = {"timeout": httpx2.Timeout(limits.wait_s).as_dict(), "target": target.encode("ascii")}
+    try:
+        outgoing = httpx2.Request(
+            request.method,
+            request.url,
+            headers=_headers_of(request, limits),
+            content=request.body,
+            extensions=extensions,
+        )
+        return httpx2.AsyncHTTPTransport(verify=tls, proxy=proxy), outgoing
+    except httpx2.InvalidURL:
+        raise ValueError from None
 
 
-def _is_final(error: object) -> bool:
-    """Whether the cause is a setting on either side, and not a lost connection or a server in trouble."""
-    if isinstance(error, NoResponseError):
-        return error.is_final
-    if isinstance(error, HTTPError):
-        return True
-    if isinstance(error, URLError):
-        return _is_final(error.reason)
-    if isinstance(error, OSError):
-        return isinstance(error, ssl.SSLCertVerificationError) or bool(_REFUSED_TUNNEL.match(str(error)))
-    return isinstance(error, InvalidURL | UnicodeError | str)
+def _checked(url: str, name: str) -> SplitResult:
+    parts = urlsplit(url)
+    if parts.scheme not in ("http", "https"):
+        raise NoResponseError(f"{name} must begin with https:// or http://", is_final=True)
+    if not parts.hostname or parts.port == 0:  # `port` raises ValueError if it is out of range
+        raise ValueError
+    return parts
 
 
-def _reason_of(error: object) -> str:
+def _headers_of(request: HttpRequest, limits: HttpLimits) -> dict[str, str]:
+    headers = {"Accept-Encoding": "identity", "Connection": "close"}
+    if limits.is_outside:  # Kubernetes would record a User-Agent as the manager of the changed fields
+        headers["User-Agent"] = f"raftkafka/{__version__}"
+    if request.body is not None:
+        headers["Content-Type"] = "application/x-www-form-urlencoded"
+    headers |= {name.title(): value.strip(" ") for name, value in request.headers}
+    # A link's creator may name any header, but only the library frames the body.
+    return {name: value for name, value in headers.items() if name not in ("Content-Length", "Transfer-Encoding")}
+
+
+async def _body_of(response: httpx2.Response, bytes_max: int) -> bytes:
+    body = bytearray()
+    async for piece in response.aiter_raw():
+        body += piece
+        if len(body) > bytes_max:
+            raise NoResponseError(f"{TOO_LARGE} {bytes_max} bytes", is_final=True)
+        await sleep(0)  # one read may hold thousands of tiny chunks
+    return bytes(body)
+
+
+def _failure_of(error: httpx2.TransportError) -> NoResponseError:
     """Describe a failure. The library's own texts may quote a header, a URL or the response."""
-    if isinstance(error, HTTPError):
-        error.close()
-        return f"HTTP {error.code}: the redirect cannot be followed"
-    if isinstance(error, URLError):
-        return _reason_of(error.reason)
-    if isinstance(error, TimeoutError):
-        return TOO_LATE
-    if isinstance(error, OSError | str):
-        return str(error) or type(error).__name__
-    if isinstance(error, HTTPException) and not isinstance(error, InvalidURL):
-        return "its answer is not HTTP, or is incomplete"
-    return "a URL or a header is not valid"
+    import httpx2
+
+    was_sent = not isinstance(error, httpx2.ConnectError | httpx2.ConnectTimeout)
+    match error:
+        case httpx2.TimeoutException():
+            return NoResponseError(TOO_LATE, was_sent=was_sent)
+        case httpx2.ProxyError():  # its text is the status and the reason of the proxy's response
+            is_final = bool(_REFUSED_TUNNEL.match(str(error)))
+            return NoResponseError(
+                f"Tunnel connection failed: {printable(str(error))}", is_final=is_final, was_sent=False
+            )
+        case httpx2.RemoteProtocolError():
+            return NoResponseError("its answer is not HTTP, or is incomplete")
+        case httpx2.NetworkError():
+            cause = _system_error_in(error)
+            is_final = isinstance(cause, ssl.SSLCertVerificationError)
+            return NoResponseError(str(cause or "the connection was closed"), is_final=is_final, was_sent=was_sent)
+        case _:
+            return NoResponseError(_INVALID, is_final=True)
+
+
+def _system_error_in(error: BaseException | None) -> OSError | None:
+    """The error of the system or of TLS behind the library's, which says only that an attempt has failed."""
+    match error:
+        case None | ssl.SSLError() | socket.gaierror():
+            return error
+        case OSError(errno=int(number)):
+            return OSError(number, os.strerror(number))  # asyncio's own text does not name the cause
+        case BaseExceptionGroup():  # one error for each address of the host
+            return _system_error_in(error.exceptions[-1])
+        case _:
+            return _system_error_in(error.__cause__ or error.__context__)

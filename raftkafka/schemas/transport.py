@@ -6,11 +6,11 @@ repeated only if the registry cannot have carried it out.
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import re
 import ssl
 from base64 import b64encode
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
 from http import HTTPStatus
 from pathlib import Path
@@ -69,8 +69,7 @@ class _Registry:
         self._tls = tls
         self._timeout_s = timeout_s
         self._timing = timing
-        # A slow registry must not occupy the event loop's threads, which logins need too.
-        self._threads = ThreadPoolExecutor(REQUESTS_MAX, thread_name_prefix="raftkafka-registry")
+        self._turns = asyncio.Semaphore(REQUESTS_MAX)
 
     async def call(self, method: str, target: str, body: bytes) -> tuple[int, bytes]:
         _check_below_base(target)
@@ -116,7 +115,7 @@ class _Registry:
             )
         limits = HttpLimits(total_s=timeout_s, wait_s=timeout_s, response_bytes=ANSWER_BYTES_MAX, is_outside=True)
         try:
-            response = await ask(request, limits, threads=self._threads)
+            response = await ask(request, limits, turns=self._turns)
         except ServiceError as failure:
             if (failure.retry_after_s and not failure.is_final) or _status_of(failure) == HTTPStatus.UNAUTHORIZED:
                 pause.failed(failure)

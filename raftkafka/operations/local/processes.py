@@ -148,16 +148,16 @@ def readiness(place: NodePlace) -> str:
 
 def readiness_at(host: str, http_port: int) -> str:
     """Like `readiness`, for a node at any address. HTTP proxies are not used."""
-    from raftkafka.client.http_request import HttpLimits, HttpRequest, origin, send
+    from raftkafka.client.http_request import HttpLimits, HttpRequest, origin, send_blocking
 
-    limits = HttpLimits(total_s=6.0, wait_s=2.0, response_bytes=64 << 10, first_bytes=1000)
+    limits = HttpLimits(total_s=6.0, wait_s=2.0, response_bytes=64 << 10)
     try:
-        response = send(HttpRequest(url=origin("http", host, http_port) + "/health/serving"), limits)
+        response = send_blocking(HttpRequest(url=origin("http", host, http_port) + "/health/serving"), limits)
     except OSError as error:
         return str(error)
     if response.status == HTTPStatus.OK:
         return "ready"
-    return response.body.decode("utf-8", "replace").strip()
+    return response.body[:1000].decode("utf-8", "replace").strip()
 
 
 def last_words(place: NodePlace) -> str:

@@ -48,11 +48,11 @@ def summary(nodes: Sequence[Metrics | None]) -> str:
 
 def _metrics_of(place: NodePlace) -> Metrics | None:
     """The sum of each metric over its labels."""
-    from raftkafka.client.http_request import HttpLimits, HttpRequest, origin, send
+    from raftkafka.client.http_request import HttpLimits, HttpRequest, origin, send_blocking
 
     request = HttpRequest(url=origin("http", HOST, place.ports.http) + "/metrics")
     try:
-        text = send(request, HttpLimits(total_s=5.0, wait_s=1.0, response_bytes=256 << 20)).body.decode()
+        text = send_blocking(request, HttpLimits(total_s=5.0, wait_s=1.0, response_bytes=256 << 20)).body.decode()
     except OSError:
         return None
     found: dict[str, float] = {}

@@ -11,7 +11,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final
 
-from raftkafka.client.http_request import HttpLimits, HttpRequest, HttpResponse, origin, send
+from raftkafka.client.http_request import HttpLimits, HttpRequest, HttpResponse, origin, send_blocking
 from raftkafka.model.errors import RaftKafkaError
 
 _ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
@@ -53,7 +53,7 @@ def call(method: str, target: str, environment: Mapping[str, str], body: object 
             body=None if body is None else json.dumps(body).encode(),
             tls=context,
         )
-        response = send(request, _LIMITS)
+        response = send_blocking(request, _LIMITS)
         # The kubelet may not renew the token of a stopping pod. That must not look like a deleted account.
         if response.status == HTTPStatus.UNAUTHORIZED and has_expired(token, time.time()):
             raise KubernetesError(path, "the pod's token has expired")

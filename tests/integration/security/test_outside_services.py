@@ -20,7 +20,7 @@ from raftkafka.client.connection.connection import Connection
 from raftkafka.client.connection.login import Login
 from raftkafka.client.connection.security import ClientSecurity
 from raftkafka.client.connection.tokens import Issuer
-from raftkafka.client.http_request import send_in_thread
+from raftkafka.client.http_request import send
 from raftkafka.client.http_retries import ATTEMPTS_MAX, REFUSAL_BACKOFF
 from raftkafka.client.source.cluster import OtherCluster
 from raftkafka.client.source.connection import Options
@@ -63,7 +63,7 @@ FAILURES = {
     "slow": Failure(SILENCE, "no answer in time", is_retried=True),
     "cut": Failure(response(200, b"x" * 100)[:-50], "incomplete", is_retried=True),
     "not HTTP": Failure(b"SSH-2.0\r\n", "not HTTP", is_retried=True),
-    "oversized": Failure(response(200, b" " * (8 << 20)), "its answer has more than", is_retried=False),
+    "oversized": Failure(response(200, b" " * ((8 << 20) + 1)), "its answer has more than", is_retried=False),
     "refused": Failure(NO_SERVER, "Connection refused", is_retried=True),
 }
 
@@ -152,7 +152,7 @@ class Scene:
         self.script = []
         self.attempts = 0
 
-    async def send(self, request, limits, threads):
+    async def send(self, request, limits, turns):
         self.attempts += 1
         answer = self.script.pop(0) if self.script else self.caller.works
         self.service.answer = lambda _: answer or SILENCE
@@ -160,7 +160,7 @@ class Scene:
             request = replace(request, url=self._closed_url)
         elif answer == SILENCE:
             limits = replace(limits, wait_s=0.01)
-        return await send_in_thread(request, limits, threads)
+        return await send(request, limits, turns)
 
     async def recover(self):
         self.script.clear()
@@ -199,7 +199,7 @@ def scene(request, broker, caplog, monkeypatch):
         clock = Clock()
         caller = request.param(service.url, clock, broker, caplog)
         made = Scene(service, caller, clock, f"http://127.0.0.1:{closed.getsockname()[1]}")
-        monkeypatch.setattr(http_failures, "send_in_thread", made.send)
+        monkeypatch.setattr(http_failures, "send", made.send)
         yield made
 
 

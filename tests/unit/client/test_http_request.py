@@ -3,25 +3,32 @@
 from __future__ import annotations
 
 import asyncio
+import gzip
+import logging
+import socket
 import ssl
 import threading
+from base64 import b64encode
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from socketserver import StreamRequestHandler, ThreadingTCPServer
 from types import SimpleNamespace
 
+import httpx2
 import pytest
 
 from raftkafka.adapters import oauth
 from raftkafka.client.connection import tokens
 from raftkafka.client.http_proxies import proxy_of
 from raftkafka.client.http_request import (
+    REDIRECTS_MAX,
     HttpLimits,
     HttpRequest,
+    NoResponseError,
     origin,
     send,
-    send_in_thread,
+    send_blocking,
 )
 from raftkafka.model.api.links import SourceTokens
 from raftkafka.model.errors import ConfigurationError
@@ -45,8 +52,8 @@ FAR = "service.invalid"
 TOKEN = OK + b'{"access_token": "t"}'
 
 
-def redirect(url):
-    return f"HTTP/1.1 302 Found\r\nLocation: {url}\r\n\r\n".encode()
+def redirect(url, status=302):
+    return f"HTTP/1.1 {status} Found\r\nLocation: {url}\r\n\r\n".encode()
 
 
 class Handler(StreamRequestHandler):
@@ -109,25 +116,25 @@ def tls(tmp_path):
 def test_the_deadline_ends_a_response_that_drips(start, has_tls, tls):
     dripping = serving(start, drip=b"x", tls=tls.server if has_tls else None)
     with dripping as server, pytest.raises(OSError, match="no answer in time"):
-        send(HttpRequest(url=server.url, tls=tls.client), replace(LIMITS, total_s=0.1))
+        send_blocking(HttpRequest(url=server.url, tls=tls.client), replace(LIMITS, total_s=0.1))
 
 
 def test_the_deadline_covers_the_tunnel_of_a_proxy(monkeypatch):
     with serving(b"HTTP/1.1 200 ", drip=b"x") as proxy:
         monkeypatch.setenv("https_proxy", proxy.url)
         with pytest.raises(OSError, match="no answer in time"):
-            send(HttpRequest(url=f"https://{FAR}"), replace(INDIRECT, total_s=0.1))
+            send_blocking(HttpRequest(url=f"https://{FAR}"), replace(INDIRECT, total_s=0.1))
 
 
 def test_a_silent_server_gets_only_the_shorter_wait():
     with serving(OK, drip=b"") as server, pytest.raises(OSError, match="no answer in time"):
-        send(HttpRequest(url=server.url), replace(LIMITS, total_s=3_600, wait_s=0.05))
+        send_blocking(HttpRequest(url=server.url), replace(LIMITS, total_s=3_600, wait_s=0.05))
 
 
 async def test_a_cancelled_request_closes_its_connection():
     limits = replace(LIMITS, total_s=3_600, response_bytes=1 << 20)
     with serving(OK, drip=b"x") as server:
-        request = asyncio.create_task(send_in_thread(HttpRequest(url=server.url), limits))
+        request = asyncio.create_task(send(HttpRequest(url=server.url), limits))
         await eventually(lambda: server.requests)
         request.cancel()
         assert await asyncio.to_thread(server.has_ended.wait, 60)
@@ -136,9 +143,9 @@ async def test_a_cancelled_request_closes_its_connection():
 @pytest.mark.parametrize(
     ("response", "reason"),
     [
-        (OK + bytes(1_000), "more than 1000 bytes"),
-        (b"HTTP/1.1 200 OK\r\nLong: " + b"x" * 1_000 + b"\r\n\r\n", "more than 1000 bytes"),
-        (CHUNKED + b"1\r\nx\r\n" * 200 + b"0\r\n\r\n", "more than 1000 bytes"),
+        (OK + bytes(1_001), "more than 1000 bytes"),
+        (b"HTTP/1.1 200 OK\r\nLong: " + b"x" * (1 << 20) + b"\r\n\r\n", "not HTTP"),
+        (CHUNKED + b"1\r\nx\r\n" * 1_001 + b"0\r\n\r\n", "more than 1000 bytes"),
         (b"HTTP/1.1 200 OK\r\nContent-Length: 999999999999999\r\n\r\nx", "incomplete"),
         (CHUNKED + b"5\r\nx", "incomplete"),
         (b"secret\r\n", "^its answer is not HTTP, or is incomplete$"),
@@ -147,26 +154,111 @@ async def test_a_cancelled_request_closes_its_connection():
 )
 def test_a_large_or_broken_response_is_refused(response, reason):
     with serving(response) as server, pytest.raises(OSError, match=reason):
-        send(HttpRequest(url=server.url), LIMITS)
+        send_blocking(HttpRequest(url=server.url), LIMITS)
 
 
 def test_a_response_of_exactly_the_limit_is_read():
-    with serving(OK.ljust(1_000)) as server:
-        assert len(send(HttpRequest(url=server.url), LIMITS).body) == 1_000 - len(OK)
+    with serving(OK + bytes(1_000)) as server:
+        assert send_blocking(HttpRequest(url=server.url), LIMITS).body == bytes(1_000)
+
+
+def test_a_compressed_response_is_neither_requested_nor_decompressed():
+    packed = gzip.compress(bytes(500_000))
+    with serving(b"HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\n\r\n" + packed) as server:
+        assert send_blocking(HttpRequest(url=server.url), LIMITS).body == packed
+        assert "Accept-Encoding: identity" in server.requests[0]
+
+
+async def test_a_blocking_request_may_come_from_the_thread_of_a_loop():
+    with serving(OK) as server:
+        assert send_blocking(HttpRequest(url=server.url), LIMITS).status == 200
+
+
+@pytest.mark.parametrize("has_proxy", [False, True])
+def test_the_path_and_the_headers_arrive_as_given(has_proxy, monkeypatch):
+    with serving(OK) as server:
+        monkeypatch.setenv("http_proxy", server.url)
+        base = f"http://{FAR}" if has_proxy else server.url
+        headers = [("user-agent", " mine ")]
+        send_blocking(HttpRequest(url=f"{base}/subjects/./a%2Fb?c=%20#d", headers=headers), INDIRECT)
+        assert "/subjects/./a%2Fb?c=%20 HTTP/1.1" in server.requests[0]
+        assert "User-Agent: mine\r\n" in server.requests[0]
+        assert "raftkafka" not in server.requests[0]
+
+
+def test_no_given_header_changes_the_framing_of_the_body():
+    headers = [("content-length", "1"), ("Transfer-Encoding", "chunked")]
+    with serving(OK) as server:
+        send_blocking(HttpRequest(url=server.url, method="POST", headers=headers, body=b"a=b"), LIMITS)
+        assert server.requests[0].endswith("\r\n\r\na=b")
+        assert "Content-Type: application/x-www-form-urlencoded" in server.requests[0]
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
+def test_a_refused_connection_is_named_and_may_be_tried_again(host):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        with pytest.raises(NoResponseError, match="Connection refused") as raised:
+            send_blocking(HttpRequest(url=origin("http", host, closed.getsockname()[1])), LIMITS)
+    assert (raised.value.is_final, raised.value.was_sent) == (False, False)
+
+
+@pytest.mark.parametrize("url", ["http://", "http://[", "http://127.0.0.1:x", "http://127.0.0.1:65536", "http://a\0b"])
+def test_an_invalid_url_is_a_final_failure(url):
+    with pytest.raises(NoResponseError, match="is not valid") as raised:
+        send_blocking(HttpRequest(url=url), LIMITS)
+    assert raised.value.is_final
+
+
+@pytest.mark.parametrize(("status", "is_final"), [(403, True), (407, True), (429, False), (502, False)])
+def test_a_proxy_that_refuses_a_tunnel_is_quoted(status, is_final, monkeypatch):
+    with serving(b"HTTP/1.1 %d No\r\n\r\n" % status) as proxy:
+        monkeypatch.setenv("https_proxy", proxy.url.replace("http://", "me:1#/@%40@"))
+        with pytest.raises(NoResponseError, match=f"^Tunnel connection failed: {status} No$") as raised:
+            send_blocking(HttpRequest(url=f"https://{FAR}"), INDIRECT)
+        assert raised.value.is_final == is_final
+        assert b64encode(b"me:1#/@@").decode() in proxy.requests[0]
+
+
+@pytest.mark.parametrize(
+    ("proxy", "reason"), [("socks5://127.0.0.1", "proxy's URL must begin with"), ("127.0.0.1:65536", "is not valid")]
+)
+def test_an_unusable_proxy_is_refused(proxy, reason, monkeypatch):
+    monkeypatch.setenv("http_proxy", proxy)
+    with pytest.raises(NoResponseError, match=reason):
+        send_blocking(HttpRequest(url=f"http://{FAR}"), INDIRECT)
+
+
+def test_redirects_are_limited_and_their_bodies_are_not_read():
+    with serving(redirect("/a b"), drip=b"x") as server:
+        with pytest.raises(NoResponseError, match="302: the redirect cannot be followed"):
+            send_blocking(HttpRequest(url=server.url), INDIRECT)
+        assert len(server.requests) == 1 + REDIRECTS_MAX
+        assert server.requests[1].startswith("GET /a%20b ")
+
+
+@pytest.mark.parametrize("status", [307, 308])
+def test_a_redirect_that_asks_for_the_body_is_not_followed(status):
+    with serving(OK) as other, serving(redirect(other.url, status)) as server:
+        with pytest.raises(NoResponseError, match=f"{status}: the redirect cannot be followed"):
+            send_blocking(HttpRequest(url=server.url, method="POST", body=b"secret"), INDIRECT)
+        assert other.requests == []
+        assert send_blocking(HttpRequest(url=server.url), INDIRECT).status == 200
 
 
 def test_files_and_servers_are_not_confused(tmp_path):
     (tmp_path / "file").write_bytes(b"12345")
     url = (tmp_path / "file").as_uri()
     with pytest.raises(OSError, match="must begin with https"):
-        send(HttpRequest(url=url), INDIRECT)
+        send_blocking(HttpRequest(url=url), INDIRECT)
     with serving(redirect(url)) as server, pytest.raises(OSError, match="302: the redirect cannot be followed"):
-        send(HttpRequest(url=server.url), INDIRECT)
+        send_blocking(HttpRequest(url=server.url), INDIRECT)
 
 
 def test_a_redirect_does_not_leave_tls(tls):
     with serving(OK) as plain, serving(redirect(plain.url), tls=tls.server) as server:
-        assert send(HttpRequest(url=server.url, tls=tls.client), INDIRECT).status == 302
+        with pytest.raises(OSError, match="302: the redirect cannot be followed"):
+            send_blocking(HttpRequest(url=server.url, tls=tls.client), INDIRECT)
         assert plain.requests == []
 
 
@@ -175,11 +267,27 @@ def test_both_certificates_are_checked(tls, tmp_path):
     tls.server.load_verify_locations(tmp_path / "ca.crt")
     with serving(OK, tls=tls.server) as server:
         with pytest.raises(OSError, match="CERTIFICATE_VERIFY_FAILED"):
-            send(HttpRequest(url=server.url), LIMITS)
+            send_blocking(HttpRequest(url=server.url), LIMITS)
         with pytest.raises(OSError):
-            send(HttpRequest(url=server.url, tls=tls.client), LIMITS)
+            send_blocking(HttpRequest(url=server.url, tls=tls.client), LIMITS)
         tls.client.load_cert_chain(tmp_path / "own.pem")
-        assert send(HttpRequest(url=server.url, tls=tls.client), LIMITS).status == 200
+        assert send_blocking(HttpRequest(url=server.url, tls=tls.client), LIMITS).status == 200
+
+
+def test_without_a_context_the_systems_authorities_are_trusted(tls, tmp_path, monkeypatch):
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.crt"))
+    with serving(OK, tls=tls.server) as server:
+        assert send_blocking(HttpRequest(url=server.url), LIMITS).status == 200
+
+
+async def test_no_log_has_a_secret_and_an_applications_requests_are_still_logged(caplog):
+    caplog.set_level(logging.DEBUG)
+    with serving(OK) as other, serving(redirect(f"{other.url}/?secret")) as server:
+        await send(HttpRequest(url=f"{server.url}/?secret", headers=[("Authorization", "secret")]), INDIRECT)
+        assert "secret" not in caplog.text
+        async with httpx2.AsyncClient(verify=False) as client:
+            await client.get(other.url)
+        assert "receive_response_headers" in caplog.text
 
 
 def test_errors_quote_no_secret():
@@ -187,9 +295,10 @@ def test_errors_quote_no_secret():
         for request in (
             HttpRequest(url=server.url, headers=[("Authorization", "secret\nMore: 1")]),
             HttpRequest(url=f"{server.url}/?a secret"),
+            HttpRequest(url=server.url.replace("//", "//me:secret@")),
         ):
             with pytest.raises(OSError) as raised:
-                send(request, LIMITS)
+                send_blocking(request, LIMITS)
             assert "secret" not in f"{raised.value} {request}"
 
 
@@ -215,7 +324,7 @@ async def test_tokens_follow_redirects_without_the_secret():
 async def test_tokens_are_limited_in_time_and_size():
     with serving(TOKEN, drip=b" ") as server, pytest.raises(ConfigurationError, match="no answer in time"):
         await token_from(server.url, timeout_ms=5)
-    too_large = TOKEN.ljust(tokens.ANSWER_BYTES_MAX + 1)
+    too_large = TOKEN.ljust(len(OK) + tokens.ANSWER_BYTES_MAX + 1)
     with serving(too_large) as server, pytest.raises(ConfigurationError, match="more than"):
         await token_from(server.url)
 
@@ -252,7 +361,7 @@ async def test_every_outside_service_is_reached_through_the_proxy_except_on_loop
 def test_the_login_for_a_proxy_follows_no_redirect(monkeypatch):
     with serving(OK) as server, serving(redirect(server.url)) as proxy:
         monkeypatch.setenv("http_proxy", proxy.url.replace("//", "//me:hunter2@"))
-        assert send(HttpRequest(url=f"http://{FAR}"), INDIRECT).status == 200
+        assert send_blocking(HttpRequest(url=f"http://{FAR}"), INDIRECT).status == 200
         assert "proxy-authorization" not in server.requests[0].lower()
 
 
