@@ -5,9 +5,8 @@ The levels of `metadata.version` come from `model.features` and are not Kafka re
 
 from __future__ import annotations
 
-import argparse
 import sys
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Final
 
 from raftkafka import __version__
@@ -27,13 +26,13 @@ RELEASES: Final = {
 """The highest feature level of each release."""
 
 
-def add_commands(commands: argparse._SubParsersAction[Parser]) -> None:
+def add_commands(add_parser: Callable[..., Parser]) -> None:
     """`version-mapping` and `feature-dependencies`."""
-    mapping = commands.add_parser("version-mapping", help="Show the feature levels that a new cluster begins with.")
+    mapping = add_parser("version-mapping", help="Show the feature levels that a new cluster begins with.")
     mapping.add_argument(
         "--release-version", "-r", metavar="VERSION", help=f"A raftkafka version: {', '.join(RELEASES)}."
     )
-    dependencies = commands.add_parser("feature-dependencies", help="Show the dependencies of a feature level.")
+    dependencies = add_parser("feature-dependencies", help="Show the dependencies of a feature level.")
     dependencies.add_argument(
         "--feature",
         "-f",

@@ -40,7 +40,7 @@ def parser() -> Parser:
         each.add_argument("--dry-run", action="store_true", help="Only check whether the change is possible.")
     for each in (downgrade, disable):
         each.add_argument("--unsafe", action="store_true", help="Accepted; the controller refuses nevertheless.")
-    feature_levels.add_commands(commands)
+    feature_levels.add_commands(commands.add_parser)
     return whole
 
 

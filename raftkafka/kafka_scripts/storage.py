@@ -64,7 +64,7 @@ def parser() -> Parser:
     quorum.add_argument(
         "--initial-controllers", "-I", metavar="ID@HOST:PORT:DIRECTORY,...", help="Must be in controller.quorum.voters."
     )
-    feature_levels.add_commands(commands)
+    feature_levels.add_commands(commands.add_parser)
     commands.add_parser("random-uuid", help="Generate an id in Kafka's UUID format.")
     return whole
 

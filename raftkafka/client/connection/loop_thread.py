@@ -26,7 +26,10 @@ class LoopThread:
 
     def check(self) -> None:
         """Raises WrongThreadError."""
-        running = asyncio._get_running_loop()
+        try:
+            running = asyncio.get_running_loop()
+        except RuntimeError:
+            running = None
         if self._is_inherited:
             raise WrongThreadError("this client was started before a fork: start another one in this process")
         if running is self._loop:

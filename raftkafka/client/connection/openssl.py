@@ -6,7 +6,7 @@ warning.
 
 from __future__ import annotations
 
-import _ssl
+import _ssl  # noqa: TID251 - only its file leads to the OpenSSL that it has loaded
 import logging
 import ssl
 import sys

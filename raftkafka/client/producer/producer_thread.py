@@ -60,7 +60,10 @@ class _Selector(_Base):
     _others: asyncio.AbstractEventLoop | None = None
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        """Under gevent, the thread is a greenlet. The greenlets that run meanwhile must not take its loop for theirs."""
+        """Under gevent, the thread is a greenlet. The greenlets that run meanwhile must not take its loop for theirs.
+
+        asyncio exports these two functions for event loops, and has no other way to change the running loop.
+        """
         ours = asyncio._get_running_loop()
         asyncio._set_running_loop(self._others)
         try:

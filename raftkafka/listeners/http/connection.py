@@ -2,6 +2,9 @@
 
 Layer 4. A client that sends or reads too slowly is disconnected at a deadline. Closing a connection cancels the task of
 its request, so no work continues for a client that has left.
+
+uvicorn documents no way to serve a connection that it has not accepted, or to limit it. So this module alone imports
+its protocol class, and pyproject.toml bounds its version.
 """
 
 from __future__ import annotations
@@ -15,15 +18,17 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, cast
 
 import h11
-from uvicorn.protocols.http.h11_impl import STATUS_PHRASES, H11Protocol
-from uvicorn.server import ServerState
+from uvicorn.protocols.http.h11_impl import H11Protocol  # noqa: TID251
+from uvicorn.server import ServerState  # noqa: TID251
 
 from raftkafka.listeners.http.headers import SECURITY_HEADERS
 from raftkafka.listeners.http.limits import HttpLimits
 from raftkafka.ports.access import CONNECTION
 
 if TYPE_CHECKING:
-    from uvicorn.config import Config
+    from uvicorn import Config
+
+__all__ = ["HttpConnection", "Refusal", "ServerState", "error_body", "plain_headers"]
 
 _quiet = logging.getLogger("raftkafka.http")
 """uvicorn logs a warning for each malformed request, which would let any client fill the log."""
@@ -34,7 +39,7 @@ class HttpConnection(H11Protocol):
     """The application finds its connection under `CONNECTION` in the state of the scope."""
 
     def __init__(self, config: Config, state: ServerState, limits: HttpLimits) -> None:
-        super().__init__(config, state, {CONNECTION: self}, asyncio.get_running_loop())
+        super().__init__(config, state, {CONNECTION: self})
         self.logger = _quiet
         self.access_log = False
         self.task: asyncio.Task[None] | None = None
@@ -49,7 +54,8 @@ class HttpConnection(H11Protocol):
     def connection_lost(self, exc: Exception | None) -> None:
         self._disarm()
         super().connection_lost(exc)
-        self._unset_keepalive_if_required()
+        if self.timeout_keep_alive_task is not None:  # uvicorn leaves it running after an error
+            self.timeout_keep_alive_task.cancel()
         if self.task is not None:
             self.task.cancel()
         # These refer back to this connection.
@@ -91,7 +97,7 @@ class HttpConnection(H11Protocol):
         hint = error.error_status_hint if isinstance(error, h11.RemoteProtocolError) else HTTPStatus.BAD_REQUEST
         status = HTTPStatus(hint)
         body = error_body(status.name, str(error) or msg)
-        response = h11.Response(status_code=status, headers=plain_headers(body), reason=STATUS_PHRASES[status.value])
+        response = h11.Response(status_code=status, headers=plain_headers(body), reason=status.phrase)
         for event in (response, h11.Data(data=body), h11.EndOfMessage()):
             self.transport.write(self.conn.send(event) or b"")
         self.transport.close()

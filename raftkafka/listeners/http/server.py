@@ -14,11 +14,10 @@ from collections.abc import Awaitable, Callable
 from typing import Final, Protocol, cast
 
 from starlette.types import Message, Receive, Scope, Send
-from uvicorn.config import Config
-from uvicorn.server import ServerState
+from uvicorn import Config
 
 from raftkafka.listeners.complaints import complaint_log
-from raftkafka.listeners.http.connection import HttpConnection, Refusal, error_body, plain_headers
+from raftkafka.listeners.http.connection import HttpConnection, Refusal, ServerState, error_body, plain_headers
 from raftkafka.listeners.http.limits import HttpLimits
 from raftkafka.model.errors import StartupError
 from raftkafka.ports.access import CONNECTION
