@@ -64,12 +64,12 @@ class _Selector(_Base):
 
         asyncio exports these two functions for event loops, and has no other way to change the running loop.
         """
-        ours = asyncio._get_running_loop()
+        ours = asyncio._get_running_loop()  # noqa: TID251
         asyncio._set_running_loop(self._others)
         try:
             return super().select(timeout)
         finally:
-            self._others = asyncio._get_running_loop()
+            self._others = asyncio._get_running_loop()  # noqa: TID251
             asyncio._set_running_loop(ours)
 
 
