@@ -26,7 +26,7 @@ from raftkafka.metadata.znodes.tree import INITIAL, Znodes
 from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api.broker_lifecycle import CONTROLLER_ONLY, ListenerEndpoint
 from raftkafka.model.backup import NO_BACKUP, Backup
-from raftkafka.model.features import SUPPORTED, FeatureRange
+from raftkafka.model.features import LOWEST_SERVED, SUPPORTED, FeatureRange
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
     NO_NODE,
@@ -305,6 +305,16 @@ class Image(_Derived):
     def partition(self, key: TopicIdPartition) -> PartitionState | None:
         topic = self.topics.get(key.topic_id)
         return None if topic is None else topic.partition(key.partition)
+
+    @property
+    def is_served(self) -> bool:
+        """Whether the feature level lets a node open its logs. An image without a cluster has no level yet."""
+        return self.feature_level >= LOWEST_SERVED
+
+    @property
+    def awaits_migration(self) -> bool:
+        """Whether this is the metadata of a cluster whose feature level is too low to serve."""
+        return bool(self.cluster_id) and not self.is_served
 
     def members(self) -> dict[NodeId, Broker]:
         """The brokers that are not retired, by ascending id."""

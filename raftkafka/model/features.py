@@ -1,7 +1,8 @@
 """The feature level of the metadata, which limits a cluster to the commands that all its nodes support.
 
 Layer 0. A node supports a range of levels. A new cluster starts at the highest level of its first controller. An
-operator can later raise it to any level that every registered broker supports (KIP-584, `metadata.version`).
+operator can later raise it to any level that every registered broker supports (KIP-584, `metadata.version`). A cluster
+below `LOWEST_SERVED` migrates to that level when all its nodes have started with this release.
 """
 
 from __future__ import annotations
@@ -31,6 +32,16 @@ class FeatureRange:
 
 SUPPORTED: Final = FeatureRange(lowest=1, highest=17)
 """The levels of this version. A new command raises `highest` and names the level in `since_level`."""
+
+LOWEST_SERVED: Final = 17
+"""Below this level, a node only replays the metadata and waits for the migration. It opens no log and serves no client."""
+
+NO_ROLLING_UPGRADE: Final = (
+    f"the cluster runs an earlier release below feature level {LOWEST_SERVED}, so a rolling upgrade is not possible. "
+    "Either upgrade all nodes to release 0.6.0 and run `rk cluster upgrade` first, "
+    "or stop all nodes, copy their disks, and start them all with this release"
+)
+"""The refusal of nodes and tools that meet such a cluster, with both ways on."""
 
 TRANSACTION_VERSION: Final = "transaction.version"
 EPOCH_PER_TRANSACTION: Final = 2

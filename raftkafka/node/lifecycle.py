@@ -1,8 +1,8 @@
 """Starts, runs and stops a node.
 
-Layer 5. Start order: lock the directories, bind the listeners, start Raft, open the logs, register. A port in use is
-therefore reported before anything changes. A stop has the backup save a restore point, moves the leaderships away and then
-reverses this order.
+Layer 5. Start order: lock the directories, bind the listeners, start Raft, then register and open the logs. A port in
+use is therefore reported before anything changes. The logs wait until the metadata shows a feature level that this release
+serves. A stop has the backup save a restore point, moves the leaderships away and then reverses this order.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from raftkafka.broker.jobs.problems import OF_NODE, ProblemKey, Problems, Sympto
 from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
 from raftkafka.compiled.status import status as compiled_status
 from raftkafka.metadata.image import Image
-from raftkafka.model.errors import InvariantViolationError, RaftKafkaError
+from raftkafka.model.errors import InvariantViolationError, RaftKafkaError, StorageError
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.ids import BrokerEpoch
 from raftkafka.model.limited_log import LimitedLog
@@ -73,6 +73,8 @@ class Node:
         self._parts: Parts | None = None
         self._problems: Problems | None = None
         self._background = background.Tasks()
+        self._uses_logs = False
+        """False until the feature level allows it. Until then, an earlier release can still open the log directories."""
 
     # State of a running node
 
@@ -202,14 +204,10 @@ class Node:
             parts.log_dirs.abandon()
             self._forget(parts)
             raise
-        parts.log_dirs.history.start()
-        parts.reconciler.start()
+        self._uses_logs = False
+        self._background.start(TaskKind.START, self._use_logs_when_served)
         parts.registration.start(advertised(self.settings, [server.port for server in parts.servers]))
         parts.housekeeping.start()
-        if parts.object_store is not None:
-            parts.object_store.start()
-        if parts.tiering is not None:
-            parts.tiering.start()
         parts.loop_delay.start()
         code = compiled_status()
         level = logging.WARNING if code.deserves_warning(uses_tls=bool(self.settings.tls)) else logging.INFO
@@ -225,6 +223,21 @@ class Node:
             _log.info("tools that know only ZooKeeper connect to port %d", parts.zookeeper[1].port)
         self._background.start(TaskKind.START_NOTICES, self._say_what_is_missing)
 
+    async def _use_logs_when_served(self) -> None:
+        """Start all that reads or changes the logs. This may be called again, and by several tasks."""
+        parts = self.parts
+        while not await runner.idle(parts.store.wait_for(lambda image: image.is_served, timeout_s=3_600)):
+            pass
+        if self._uses_logs:
+            return
+        self._uses_logs = True
+        parts.log_dirs.history.start()
+        parts.reconciler.start()
+        if parts.object_store is not None:
+            parts.object_store.start()
+        if parts.tiering is not None:
+            parts.tiering.start()
+
     async def stop(self) -> None:
         """Stop cleanly: leaderships move first, everything is synced, and the logs are marked as cleanly closed."""
         if self._parts is None:
@@ -238,7 +251,10 @@ class Node:
             await parts.rejoining.wait_for_other_votes()
             await parts.registration.leave(timeout_s=CONTROLLED_SHUTDOWN_S)
         await self._stop_parts(parts)
-        await parts.log_dirs.close(broker_epoch=parts.registration.broker_epoch)
+        if self._uses_logs:
+            await parts.log_dirs.close(broker_epoch=parts.registration.broker_epoch)
+        else:
+            _leave_unchanged(parts)
         self._forget(parts)
 
     async def crash(self) -> None:
@@ -337,6 +353,7 @@ class Node:
         except RaftKafkaError as error:
             self.fail(error)
             return
+        await self._use_logs_when_served()
         parts.reconciler.image_is_current()
 
         def listed(image: Image) -> bool:
@@ -350,6 +367,14 @@ class Node:
             server.close_excess()
         parts.readiness.started()
         parts.rejoining.start()
+
+
+def _leave_unchanged(parts: Parts) -> None:
+    try:
+        parts.log_dirs.abandon()
+    except StorageError as error:
+        _log.error("not closed cleanly: %s", error)
+        parts.log_dirs.release()
 
 
 async def _say_until(state: Callable[[], tuple[bool, str]], *, interval_s: float) -> bool:

@@ -2,7 +2,7 @@
 
 The metadata tells what ran before: the feature level is that of the cluster's release, and a broker's registration has
 the levels of the release that it last ran. A refused node does not register, so the next start is refused as well, and
-the level cannot be raised past it.
+the cluster cannot migrate.
 """
 
 from __future__ import annotations
@@ -44,17 +44,20 @@ def check_upgrade(settings: Settings, disk: Disk, raft_directory: str) -> None:
 
 def check_cluster(settings: Settings, image: Image) -> None:
     """Check the current metadata, which is the first that a node with an empty disk sees. Raises UnfitSettingsError."""
-    _check_dropped_guards(settings, image)
     if not settings.object_store.is_enabled:
         for topic in (each for each in image.topics.values() if is_tiered(each.configs)):
             remedy = (
                 "remove remote.log.storage.system.enable=false" if settings.object_store.url else "set object.store.url"
             )
             raise UnfitSettingsError(f"the topic {topic.name} is tiered, but this node has no object store; {remedy}")
-    # This node has replaced its own registration by now, so those of the others must tell.
-    old = [key for key, each in image.brokers.items() if not each.fenced and each.features.highest <= _LEVEL_OF_0_2_0]
-    if old and settings.node_id not in old and (wider := _unaccepted(settings)):
-        _refuse(f"node {min(old)} runs", wider)
+
+
+def check_migration(settings: Settings, image: Image) -> None:
+    """Check the metadata that is about to migrate, which a node with an empty disk lacked. Raises UnfitSettingsError."""
+    _check_dropped_guards(settings, image)
+    old = [node_id for node_id, each in image.brokers.items() if each.features.highest <= _LEVEL_OF_0_2_0]
+    if old and (wider := _unaccepted(settings)):
+        _refuse(f"node {min(old)} last ran", wider)
     if image.feature_level > _LEVEL_OF_0_2_0 or not settings.authorizer.enabled:
         return
     # Stored data must open, so this is no reason to refuse.

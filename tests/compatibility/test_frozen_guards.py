@@ -11,7 +11,7 @@ from raftkafka.adapters.system.settings_files import load_file
 from raftkafka.model.errors import UnfitSettingsError
 from raftkafka.model.features import SUPPORTED
 from raftkafka.node.raft_contents import read
-from raftkafka.node.upgrade_guard import check_cluster, check_upgrade
+from raftkafka.node.upgrade_guard import check_migration, check_upgrade
 from tests.support.archives import FROZEN, Archive
 from tests.support.nodes.credentials import stranger
 from tests.support.nodes.security import AUTHORIZER
@@ -78,7 +78,7 @@ def test_wider_access_needs_consent(refusal, tmp_path, lines, said):
     assert not refusal(lines, RELEASE_0_3_0)
 
 
-def test_a_node_with_an_empty_disk_needs_consent_while_another_runs_0_2_0(tmp_path):
+def test_a_node_with_an_empty_disk_needs_consent_if_another_last_ran_0_2_0(tmp_path):
     Archive(FROZEN / RELEASE_0_2_0 / "overdue.tar.xz").unpack(tmp_path)
     with closing(OsDisk()) as disk:
         stored = read(disk, str(next(tmp_path.rglob("__cluster_metadata")))).image
@@ -88,11 +88,10 @@ def test_a_node_with_an_empty_disk_needs_consent_while_another_runs_0_2_0(tmp_pa
     def image(**state):
         return replace(stored, brokers={key: replace(each, **state) for key, each in stored.brokers.items()})
 
-    with pytest.raises(UnfitSettingsError, match=r"node 1 runs release 0\.2\.0.*overrides"):
-        check_cluster(settings, image(fenced=False))
-    check_cluster(replace(settings, allow_wider_access=True), image(fenced=False))
-    check_cluster(settings, image(fenced=True))
-    check_cluster(settings, image(fenced=False, features=SUPPORTED))
+    with pytest.raises(UnfitSettingsError, match=r"node 1 last ran release 0\.2\.0.*overrides"):
+        check_migration(settings, image(fenced=True))
+    check_migration(replace(settings, allow_wider_access=True), image(fenced=True))
+    check_migration(settings, image(features=SUPPORTED))
 
 
 def test_the_users_of_a_jaas_file_need_consent(refusal, tmp_path, monkeypatch):

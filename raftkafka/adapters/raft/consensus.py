@@ -49,6 +49,9 @@ _log = logging.getLogger("raftkafka.raft")
 APPEND_BATCH_BYTES: Final = 2 << 20
 """Larger than any command, because the library would send an entry of this size in pickled parts."""
 
+STEP_DOWN_TIMEOUTS: Final = 5
+"""For so many election timeouts, a leader that has stepped down on request starts no election."""
+
 
 class RaftConsensus:
     """A voter, or an observer that follows the log without voting. `voters` is the bootstrap set; if it is empty or
@@ -245,6 +248,15 @@ class RaftConsensus:
         core = self._running_core()
         if core is not None:
             core.request_snapshot()
+
+    def step_down(self) -> None:
+        """Give up the leadership, and let the other voters time out first."""
+        parts = self._running_parts()
+        if parts is not None and parts.core.is_leader:
+            parts.core.step_down()
+            delay_s = STEP_DOWN_TIMEOUTS * parts.core.next_election_timeout()
+            parts.core.set_election_deadline(asyncio.get_running_loop().time() + delay_s)
+            parts.kick()
 
     async def check_disk(self) -> None:
         """Stop if the Raft directory has disappeared: after a restart, the node could vote twice in one term.

@@ -10,8 +10,9 @@ from functools import partial
 from typing import Any, Protocol, TypeVar, cast
 
 from raftkafka.broker.controller.leadership import Leadership
+from raftkafka.broker.controller.migration import NOT_MIGRATED
 from raftkafka.broker.controller.queue import ControllerQueue
-from raftkafka.broker.controller.service import Decided, ForNodes, Route, Served, Service
+from raftkafka.broker.controller.service import Decided, ForNodes, Route, Routes, Served, Service
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.decide import (
     Decision,
@@ -49,7 +50,10 @@ class Protection(Protocol):
 
 
 class Controller:
-    """The entry for all requests to the controller. `guard` is None if the node has no authorizer."""
+    """The entry for all requests to the controller. `guard` is None if the node has no authorizer.
+
+    Until the cluster has migrated, only the routes of the `migration` are served.
+    """
 
     def __init__(
         self,
@@ -59,18 +63,25 @@ class Controller:
         store: MetadataStore,
         guard: Guard | None,
         protection: Protection | None,
+        migration: Routes,
     ) -> None:
         self.guard = guard
         self.leadership = leadership
         self.submit = queue.submit
         self._store = store
         self._protection = protection
+        self._migration = migration
         self._routes: dict[type[Request], Route] = {}
 
     @property
     def active(self) -> bool:
         """Whether this node is the controller."""
         return self.leadership.is_active
+
+    @property
+    def answers(self) -> bool:
+        """Whether requests to the controller are for this node, which may still wait for the migration."""
+        return self.active or self.leadership.is_migrating
 
     def add(self, *services: Service) -> None:
         """Run these services in every term, before the node starts. A route replaces that of an earlier service."""
@@ -100,10 +111,13 @@ class Controller:
         Raises:
             ApiError: NOT_CONTROLLER if this node is not the controller, or the caller lacks a right to the cluster.
         """
-        if not self.active:
+        if not self.answers:
             raise ApiError(ErrorCode.NOT_CONTROLLER, f"node {self.leadership.node_id} is not the controller")
+        routes = self._routes if self.active else self._migration
+        if not self.active and type(request) not in routes:
+            raise ApiError(ErrorCode.NOT_CONTROLLER, NOT_MIGRATED)
         response: Response
-        match self._routes.get(type(request)):
+        match routes.get(type(request)):
             case ForNodes(serve=serve) if caller is None:
                 response = await serve(request)
             case Served(serve=serve):

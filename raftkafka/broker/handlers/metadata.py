@@ -6,6 +6,7 @@ Layer 3.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import replace
 
 from raftkafka.broker.handlers.metered_changes import metered_client
 from raftkafka.broker.handlers.topic_descriptions import TopicDescriptions, online_in
@@ -52,6 +53,7 @@ class MetadataHandler:
         create_internal: Mapping[str, Callable[[], Awaitable[None]]],
         has_started: Callable[[], bool],
         timeout_s: float,
+        is_migrating: Callable[[], bool] = lambda: False,
     ) -> None:
         self._store = store
         self._consensus = consensus
@@ -59,6 +61,7 @@ class MetadataHandler:
         self._auto_create_topics = auto_create_topics
         self._create_internal = create_internal
         self._has_started = has_started
+        self._is_migrating = is_migrating
         self._timeout_s = timeout_s
         self._descriptions = TopicDescriptions(lambda: store.image)
         store.subscribe(self._on_change)
@@ -153,9 +156,12 @@ class MetadataHandler:
     async def describe_cluster(
         self, context: RequestContext, request: api.DescribeCluster
     ) -> api.DescribeClusterResponse:
-        self._check_joined()
         image = self._store.image
         brokers = [each for each in image.members().values() if not each.is_controller_only]
+        if self._is_migrating():
+            brokers = [replace(each, fenced=True) for each in brokers]  # none of the old registrations serves
+        else:
+            self._check_joined()
         return api.DescribeClusterResponse(
             cluster_id=image.cluster_id,
             controller_id=self._controller_id(),
@@ -262,6 +268,7 @@ def routes(services: Services) -> Routes:
             TRANSACTIONS_TOPIC: services.transactions.topic.create,
         },
         has_started=services.has_started,
+        is_migrating=services.is_migrating,
         timeout_s=services.timeout_s,
     )
     return {

@@ -83,7 +83,7 @@ class ControllerChannel:
         """
         if caller is not None and caller.is_node:
             return await self._controller.handle(request)
-        if self._controller.active:
+        if self._controller.answers:
             return await self._controller.handle(request, caller, metered)
         leader = self._consensus.leader_id
         if leader is None or leader == self._consensus.node_id:

@@ -17,6 +17,7 @@ from typing import Protocol
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.membership.controller_channel import ControllerChannel
+from raftkafka.broker.membership.migration_wait import MigrationWait
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.decide.brokers import exceeded_limit
@@ -24,8 +25,8 @@ from raftkafka.metadata.image import Image
 from raftkafka.model.api import broker_lifecycle as api
 from raftkafka.model.api.upkeep import SetMachine
 from raftkafka.model.errors import ApiError, ErrorCode, StartupError, UnfitSettingsError
-from raftkafka.model.features import SUPPORTED, UPKEEP, FeatureRange
-from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, DirectoryId, NodeId
+from raftkafka.model.features import LOWEST_SERVED, SUPPORTED, FeatureRange
+from raftkafka.model.ids import NO_BROKER_EPOCH, BrokerEpoch, DirectoryId, NodeId, RaftIndex
 from raftkafka.model.limited_log import LimitedLog
 from raftkafka.settings.values import ControllerSettings
 
@@ -36,12 +37,14 @@ RETRY_S = 0.05
 
 GIVE_UP_S = 1.0
 
+SESSIONS_AFTER_REFUSAL = 3
+"""An earlier release renews the session of this node's last registration with each attempt. That session must expire."""
+
 _FATAL = frozenset(
     {
         ErrorCode.INCONSISTENT_CLUSTER_ID,
         ErrorCode.DUPLICATE_BROKER_REGISTRATION,
         ErrorCode.INVALID_REQUEST,
-        ErrorCode.UNSUPPORTED_VERSION,
     }
 )
 
@@ -64,7 +67,10 @@ class Disks(Protocol):
 
 
 class Registration:
-    """Keeps this broker registered. `on_fatal` is called if the cluster rejects it."""
+    """Keeps this broker registered. `on_fatal` is called if the cluster rejects it.
+
+    No registration succeeds below the feature level `LOWEST_SERVED`, so all that follows one may rely on that level.
+    """
 
     def __init__(
         self,
@@ -76,6 +82,7 @@ class Registration:
         disks: Disks,
         channel: ControllerChannel,
         store: MetadataStore,
+        migration: MigrationWait,
         settings: ControllerSettings,
         offline_replicas: Callable[[], tuple[api.OfflineReplica, ...]],
         on_registered: Callable[[str, BrokerEpoch], None],
@@ -94,6 +101,7 @@ class Registration:
         self._names_held = False
         self._channel = channel
         self._store = store
+        self.migration = migration
         self._heartbeat_s = settings.broker_heartbeat_interval_ms / 1000
         self._session_s = settings.broker_session_timeout_ms / 1000
         self._timeout_s = settings.request_timeout_ms / 1000
@@ -132,6 +140,8 @@ class Registration:
 
     def _on_change(self, image: Image, changes: Changes) -> None:
         """If the image shows this broker as fenced, drop the lease and ask to be unfenced at once."""
+        if self.broker_epoch == NO_BROKER_EPOCH and changes.cluster:
+            self._wake.set()  # the cluster may have reached a level that admits this node
         own = image.brokers.get(self._node_id) if self._node_id in changes.brokers else None
         if own is not None and own.fenced and own.epoch == self.broker_epoch and not self.fenced:
             self.fenced = True
@@ -193,7 +203,7 @@ class Registration:
         """Called before a heartbeat, so that the machine is known when this broker gets its first replica."""
         image = self._store.image
         own = image.brokers.get(self._node_id)
-        if image.feature_level < UPKEEP or own is None or own.epoch != self.broker_epoch:
+        if own is None or own.epoch != self.broker_epoch:
             return
         if own.named_machine != self._machine:
             request = SetMachine(broker_id=self._node_id, broker_epoch=self.broker_epoch, machine=self._machine)
@@ -215,7 +225,7 @@ class Registration:
             logs_synced=self._disks.were_synced,
             directories=self._disks.directory_ids,
             held=self._disks.held() if names_held else None,
-            feature_level_min=self._features.lowest,
+            feature_level_min=max(self._features.lowest, LOWEST_SERVED),
             feature_level_max=self._features.highest,
         )
         began = self._now()
@@ -223,6 +233,14 @@ class Registration:
             answer = await self._channel.ask(request, timeout_s=self._timeout_s)
         except ApiError as error:
             self._note(str(error))
+            return False
+        if answer.error_code is ErrorCode.FEATURE_UPDATE_FAILED:
+            await self._join_migration(answer)
+            return False
+        if answer.error_code is ErrorCode.UNSUPPORTED_VERSION:
+            # If the cluster is newer instead, the node stops when it applies that level.
+            self._note(await self.migration.why_refused() or answer.error_message or answer.error_code.name)
+            await runner.pause(SESSIONS_AFTER_REFUSAL * self._session_s, wake=self._wake)
             return False
         if answer.error_code in _FATAL:
             foreign = answer.error_code is ErrorCode.INCONSISTENT_CLUSTER_ID
@@ -241,6 +259,15 @@ class Registration:
         _log.info("registered with cluster %s, broker epoch %d", answer.cluster_id, answer.broker_epoch)
         return True
 
+    async def _join_migration(self, answer: api.BrokerRegistrationResponse) -> None:
+        self._note(answer.error_message or answer.error_code.name)
+        try:
+            await self.migration.confirm(RaftIndex(answer.broker_epoch))
+        except StartupError as error:
+            self._on_fatal(error)
+        except ApiError as error:
+            self._note(str(error))
+
     async def _heartbeat(self) -> bool:
         await self._name_machine()
         request = api.BrokerHeartbeat(
@@ -257,12 +284,12 @@ class Registration:
         except ApiError as error:
             self._note(str(error))
             return False
-        if answer.error_code is ErrorCode.BROKER_ID_NOT_REGISTERED and self._store.image.feature_level >= UPKEEP:
+        if answer.error_code is ErrorCode.BROKER_ID_NOT_REGISTERED:
             self.last_error = "this node was removed from the cluster: stop it, or restart it to join again"
             _log.warning("%s", self.last_error)
             self.removed = self.fenced = True
             return False
-        if answer.error_code in (ErrorCode.STALE_BROKER_EPOCH, ErrorCode.BROKER_ID_NOT_REGISTERED):
+        if answer.error_code is ErrorCode.STALE_BROKER_EPOCH:
             _log.warning(
                 "the controller does not know this registration (%s), registering again", answer.error_code.name
             )

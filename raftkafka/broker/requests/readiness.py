@@ -37,6 +37,7 @@ from raftkafka.model.api.sasl import CLUSTER_SECRET, SaslAuthenticate, SaslHands
 from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch
 from raftkafka.model.api.share_groups import AlterShareGroupOffsets, DeleteShareGroupOffsets, DescribeShareGroupOffsets
 from raftkafka.model.api.share_state import DescribeSharePartitions
+from raftkafka.model.api.upkeep import AlterUpkeep, DescribeUpkeep
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId, TopicIdPartition
@@ -66,6 +67,8 @@ _NATIVE_AT_START: Final = frozenset(
     # These are refused with an error that sends the client to another node.
     | {Metadata, DescribeCluster, Produce, Fetch, ShareFetch, ShareAcknowledge}
 )
+_NATIVE_IN_MIGRATION: Final = frozenset({DescribeUpkeep, AlterUpkeep})
+"""What `rk cluster status` and `rk cluster remove` need besides."""
 
 Wait = Coroutine[Any, Any, int]
 
@@ -84,6 +87,7 @@ class Readiness:
         has_lease: Callable[[], bool],
         groups: InternalTopic,
         transactions: InternalTopic,
+        is_migrating: Callable[[], bool] = lambda: False,
     ) -> None:
         self._node_id = node_id
         self._store = store
@@ -91,6 +95,7 @@ class Readiness:
         self._reconciler = reconciler
         self._catch_up = catch_up
         self._has_lease = has_lease
+        self._is_migrating = is_migrating
         self._refused: set[str] = set()
         """The addresses of Kafka clients that have sent a write while this node had no lease."""
         self._now = asyncio.get_running_loop().time
@@ -173,6 +178,8 @@ class Readiness:
             return self._started()
         if isinstance(request, SaslHandshake):
             return None if request.mechanism == CLUSTER_SECRET else self._users_known()
+        if type(request) in _NATIVE_IN_MIGRATION and self._is_migrating():
+            return None
         return None if type(request) in _NATIVE_AT_START else self._started()
 
     def _for_login(self, request: SaslHandshake) -> Wait | None:

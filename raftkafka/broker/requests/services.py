@@ -86,6 +86,8 @@ class Services:
     probe: Probe
     clock: Clock
     random: Random
+    is_migrating: Callable[[], bool] = lambda: False
+    """As `MigrationWait.is_waiting`."""
     tls: Mapping[str, Tls] = field(default_factory=dict)
     """By the names of the listeners that encrypt."""
     files: FileWatch | None = None

@@ -91,7 +91,7 @@ def decide_register(image: Image, request: BrokerRegistration, *, alive: bool) -
     repeated request of the same incarnation gets the same response.
     """
     known = image.brokers.get(request.broker_id)
-    refusal = _why_not_register(image, request, known, alive=alive)
+    refusal = why_not_register(image, request, known, alive=alive)
     if refusal is not None:
         return Decision(respond=lambda _: refusal)
     if known is not None and known.incarnation_id == request.incarnation_id:
@@ -183,9 +183,10 @@ def exceeded_limit(request: BrokerRegistration) -> str | None:
     return None
 
 
-def _why_not_register(
+def why_not_register(
     image: Image, request: BrokerRegistration, known: Broker | None, *, alive: bool
 ) -> BrokerRegistrationResponse | None:
+    """The refusal of a registration, or None. `known` is the broker's current one. May pause."""
     if request.cluster_id and image.cluster_id and request.cluster_id != image.cluster_id:
         return _refused(
             ErrorCode.INCONSISTENT_CLUSTER_ID,

@@ -77,7 +77,8 @@ class BrokerRegistration(Request["BrokerRegistrationResponse"]):
 @frozen
 class BrokerRegistrationResponse(Response):
     """DUPLICATE_BROKER_REGISTRATION means that another live incarnation holds the id; `error_message` names its
-    address. LOG_DIR_NOT_FOUND: some log directories are missing; retry with `held` set.
+    address. LOG_DIR_NOT_FOUND: some log directories are missing; retry with `held` set. FEATURE_UPDATE_FAILED: the
+    cluster awaits its migration, and `broker_epoch` is the Raft index that the broker must apply before it confirms.
     """
 
     error_code: ErrorCode = ErrorCode.NONE

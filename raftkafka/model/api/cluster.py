@@ -8,6 +8,7 @@ from raftkafka.model.api import Request, Response
 from raftkafka.model.api.facts import BY_TOPIC, Effect, Facts, SentBy, ServedBy
 from raftkafka.model.encoding.fields import KAFKA_ONLY, Int16, Port
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.features import LOWEST_SERVED
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
     NO_EPOCH,
@@ -124,6 +125,11 @@ class DescribeClusterResponse(Response):
     brokers: tuple[DescribedBroker, ...]
     feature_level: int = 0
     throttle_time_ms: int = 0
+
+    @property
+    def awaits_migration(self) -> bool:
+        """Whether the nodes wait for their migration. An earlier release that runs at such a level has active brokers."""
+        return 0 < self.feature_level < LOWEST_SERVED and all(each.fenced for each in self.brokers)
 
 
 @frozen

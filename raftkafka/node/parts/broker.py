@@ -93,6 +93,7 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
     )
     catch_up = CatchUp(consensus=raft.consensus, store=store, channel=raft.channel)
     readiness = Readiness(
+        is_migrating=lambda: registration.migration.is_waiting,
         node_id=settings.node_id,
         store=store,
         replicas=replicas,
@@ -131,6 +132,7 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
         is_current=lambda: replication.reconciler.is_current,
         unopened=replication.reconciler.failed,
         has_started=lambda: readiness.has_started,
+        is_migrating=lambda: registration.migration.is_waiting,
         holds_commit=readiness.holds_commit,
         confirm_metadata=catch_up.confirm,
         probe=given.probe,

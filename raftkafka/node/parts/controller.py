@@ -14,6 +14,7 @@ from raftkafka.broker.controller.heartbeats import Heartbeats
 from raftkafka.broker.controller.initialization import Initialization
 from raftkafka.broker.controller.leader_balance import LeaderBalance
 from raftkafka.broker.controller.leadership import Leadership
+from raftkafka.broker.controller.migration import Migration
 from raftkafka.broker.controller.plain_changes import PlainChanges
 from raftkafka.broker.controller.queue import ControllerQueue
 from raftkafka.broker.controller.replica_mover import Mover
@@ -46,15 +47,25 @@ def build_controller(
     new_cluster_id: Callable[[], str],
     new_topic_id: Callable[[], TopicId],
     now_ms: Callable[[], TimestampMs],
+    step_down: Callable[[], None],
     known_features: FeatureRange = SUPPORTED,
     guard: Guard | None = None,
 ) -> Controller:
     """The controller, with the services that every node has."""
     own = settings.controller
     submit = queue.submit
-    leadership = Leadership(settings=own, consensus=consensus, queue=queue)
+    leadership = Leadership(settings=own, consensus=consensus, queue=queue, store=store)
     protection = None if settings.schema_registry_listener is None else SchemasProtection()
-    controller = Controller(leadership=leadership, queue=queue, store=store, guard=guard, protection=protection)
+    session_s = own.broker_session_timeout_ms / 1000
+    migration = Migration(consensus=consensus, store=store, submit=submit, step_down=step_down, session_s=session_s)
+    controller = Controller(
+        leadership=leadership,
+        queue=queue,
+        store=store,
+        guard=guard,
+        protection=protection,
+        migration=migration.routes(),
+    )
 
     returning = ReturningVoters(settings=own, consensus=consensus, store=store, submit=submit)
     successors = Successors(store=store, peers=peers, submit=submit)
@@ -100,7 +111,7 @@ def build_controller(
         leadership=leadership,
         store=store,
         submit=submit,
-        session_timeout_s=own.broker_session_timeout_ms / 1000,
+        session_timeout_s=session_s,
         now_ms=now_ms,
         probe=probe,
     )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 from raftkafka.broker.jobs.housekeeping import Duty, Housekeeping
@@ -27,6 +28,15 @@ def build_housekeeping(given: Given, member: Member, services: Services, isr: Is
     settings, log_dirs, consensus = given.settings, member.log_dirs, member.raft.consensus
     cleaner = LogCleaner(logs=log_dirs, settings=lambda: member.live.log, clock=given.clock)
 
+    def once_served(work: Callable[[], Awaitable[None]]) -> Callable[[], Awaitable[None]]:
+        """A checkpoint writes even if no log is open, and an earlier release may still need the directories."""
+
+        async def guarded() -> None:
+            if given.store.image.is_served:
+                await work()
+
+        return guarded
+
     async def sweep_isr() -> None:
         await in_slices(isr.sweep, services.replicas)
 
@@ -48,17 +58,17 @@ def build_housekeeping(given: Given, member: Member, services: Services, isr: Is
         Duty(
             name=TaskKind.WATERMARK_CHECKPOINT,
             interval_s=settings.replica.high_watermark_checkpoint_interval_ms / 1000,
-            work=log_dirs.checkpoint_watermarks,
+            work=once_served(log_dirs.checkpoint_watermarks),
         ),
         Duty(
             name=TaskKind.RECOVERY_CHECKPOINT,
             interval_s=RECOVERY_CHECKPOINT_INTERVAL_S,
-            work=log_dirs.checkpoint_recovery_points,
+            work=once_served(log_dirs.checkpoint_recovery_points),
         ),
         Duty(
             name=TaskKind.LOG_START_CHECKPOINT,
             interval_s=LOG_START_CHECKPOINT_INTERVAL_S,
-            work=log_dirs.checkpoint_log_starts,
+            work=once_served(log_dirs.checkpoint_log_starts),
         ),
         Duty(
             name=TaskKind.RETENTION,

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from functools import partial
 
 from raftkafka.adapters.peers.sources import KafkaSources
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.logs.log_dirs import LogDirs
+from raftkafka.broker.membership.migration_wait import MigrationWait
 from raftkafka.broker.membership.registration import Registration
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import BrokerEpoch
@@ -15,6 +17,7 @@ from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.raft import Raft, build_raft
 from raftkafka.node.parts.replication import Replication
 from raftkafka.node.parts.security import Security
+from raftkafka.node.upgrade_guard import check_migration
 
 
 @frozen
@@ -69,6 +72,14 @@ def build_member(
         sources=sources,
         create_offsets_topic=create_offsets_topic,
     )
+    migration = MigrationWait(
+        node_id=settings.node_id,
+        channel=raft.channel,
+        store=store,
+        applied_index=lambda: raft.consensus.applied_index,
+        check=partial(check_migration, settings),
+        timeout_s=given.timeout_s,
+    )
     registration = Registration(
         node_id=settings.node_id,
         cluster_id=log_dirs.cluster_id,
@@ -76,6 +87,7 @@ def build_member(
         rack=settings.rack,
         channel=raft.channel,
         store=store,
+        migration=migration,
         settings=settings.controller,
         disks=log_dirs.found,
         offline_replicas=lambda: replication().reconciler.offline(),  # noqa: PLW0108

@@ -118,6 +118,7 @@ def build_raft(
         peers=peers,
         probe=given.probe,
         random=random,
+        step_down=consensus.step_down,
         known_features=given.features,
         new_cluster_id=lambda: settings.initial_cluster_id or given.new_id().hex(),
         new_topic_id=lambda: TopicId(given.new_id()),

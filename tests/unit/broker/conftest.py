@@ -279,6 +279,7 @@ class World:
             new_cluster_id=lambda: "cluster",
             new_topic_id=lambda: TopicId(Random(self.consensus.index).randbytes(16)),
             now_ms=lambda: TimestampMs(0),
+            step_down=lambda: None,
         )
         self.channel = ControllerChannel(
             consensus=self.consensus, controller=self.controller, peers=self.peers, envelopes=envelope

@@ -12,6 +12,7 @@ import click
 
 from raftkafka.cli.admin import admin_of, client_of, with_admin
 from raftkafka.cli.commands.cluster.compiled_code import compiled_code_document, show_compiled_code
+from raftkafka.cli.commands.cluster.migration import MigrationStatus
 from raftkafka.cli.commands.cluster.risks import may_stop, replicate, risk_document, show_assessment
 from raftkafka.cli.commands.cluster.take_over_store import take_over_store
 from raftkafka.cli.commands.cluster.upkeep.command import balance, drain, remove
@@ -95,9 +96,13 @@ def status(
     return 0
 
 
-async def _ask(admin: Admin) -> _Status:
+async def _ask(admin: Admin) -> _Status | MigrationStatus:
     from raftkafka.model.errors import ApiError
 
+    described = await admin.describe_cluster()
+    # The controller names nothing if the migration has ended meanwhile.
+    if described.awaits_migration and (waiting_for := (await admin.describe_upkeep()).waiting_for):
+        return MigrationStatus(cluster=described, waiting_for=waiting_for)
     try:
         code = await admin.describe_compiled_code()
     except ApiError:  # the rest of the status matters most while nodes fail
@@ -119,18 +124,22 @@ async def _ask(admin: Admin) -> _Status:
     )
 
 
-def _show(status: _Status, *, json: bool, again: bool) -> None:
+def _show(status: _Status | MigrationStatus, *, json: bool, again: bool) -> None:
     import sys
 
     from raftkafka.model.risks import last_point_text
 
+    if again and not json:
+        clear_screen()
+    if isinstance(status, MigrationStatus):
+        status.show(json=json)
+        sys.stdout.flush()
+        return
     described, quorum = status.cluster, status.quorum
     if json:
         as_json(_document(status))
         sys.stdout.flush()
         return
-    if again:
-        clear_screen()
     line(
         f"cluster {described.cluster_id}, controller {quorum.leader_id}, Raft term {quorum.term}, "
         f"commit index {quorum.commit_index}, feature level {described.feature_level}"

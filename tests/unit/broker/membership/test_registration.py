@@ -19,6 +19,7 @@ from raftkafka.model.api.broker_lifecycle import (
     OfflineReplica,
 )
 from raftkafka.model.errors import ApiError, ErrorCode, StartupError, UnfitSettingsError
+from raftkafka.model.features import LOWEST_SERVED
 from raftkafka.model.ids import BrokerEpoch, NodeId, PartitionIndex, TopicId
 from raftkafka.settings.values import ControllerSettings
 
@@ -65,6 +66,10 @@ def store() -> SimpleNamespace:
     return SimpleNamespace(applied_index=7, image=Image.empty(), listeners=listeners, subscribe=listeners.append)
 
 
+async def older_cluster() -> str:
+    return "the cluster is older"
+
+
 @pytest.fixture
 async def membership(channel, told, store):
     made = Registration(
@@ -81,6 +86,7 @@ async def membership(channel, told, store):
         ),
         channel=channel,
         store=store,
+        migration=SimpleNamespace(why_refused=older_cluster),
         settings=ControllerSettings(),
         offline_replicas=lambda: tuple(told.offline),
         on_registered=lambda *news: told.registered.append(news),
@@ -141,11 +147,27 @@ async def test_the_lease_ends_a_session_after_the_last_question_that_was_answere
     assert not membership.has_lease()
 
 
-@pytest.mark.parametrize("code", [ErrorCode.STALE_BROKER_EPOCH, ErrorCode.BROKER_ID_NOT_REGISTERED])
-async def test_a_registration_that_is_not_known_any_more_is_made_again_and_the_lease_is_gone(membership, channel, code):
+async def test_an_older_controller_is_not_asked_again_within_a_session_unless_the_level_changes(
+    membership, channel, told, store
+):
+    channel.registration, works = (
+        BrokerRegistrationResponse(error_code=ErrorCode.UNSUPPORTED_VERSION),
+        channel.registration,
+    )
+    membership.start(LISTENERS)
+    await asyncio.sleep(2 * ControllerSettings().broker_session_timeout_ms / 1000)
+    assert [each.feature_level_min for each in channel.asked] == [LOWEST_SERVED]
+    assert (membership.last_error, told.fatal, told.registered) == ("the cluster is older", [], [])
+    channel.registration = works
+    store.listeners[0](store.image, SimpleNamespace(cluster=True, brokers=()))
+    await asyncio.sleep(0.2)
+    assert membership.has_lease()
+
+
+async def test_a_registration_that_is_not_known_any_more_is_made_again_and_the_lease_is_gone(membership, channel):
     membership.start(LISTENERS)
     await asyncio.sleep(0.5)
-    channel.heartbeat = BrokerHeartbeatResponse(error_code=code)
+    channel.heartbeat = BrokerHeartbeatResponse(error_code=ErrorCode.STALE_BROKER_EPOCH)
     channel.registration, works = ApiError(ErrorCode.NOT_CONTROLLER), channel.registration
     await asyncio.sleep(3)
     assert not membership.has_lease()

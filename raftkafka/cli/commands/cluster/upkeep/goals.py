@@ -176,6 +176,8 @@ class Removal(_Departure):
         """A removed node that is started again registers again, which does not undo its removal."""
 
     async def start(self, admin: Admin, *, throttled_rate: int, validate_only: bool) -> AlterUpkeepResponse | None:
+        if not validate_only and (await admin.describe_cluster()).awaits_migration:
+            say(f"the cluster first migrates without {named(self.node_ids)}, and stays migrated if the removal fails")
         while await self._has_brokers(admin):
             try:
                 return await admin.remove_brokers(

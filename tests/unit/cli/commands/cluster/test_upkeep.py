@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+from types import SimpleNamespace
 
 import pytest
 
@@ -42,6 +43,9 @@ class Controller:
 
     def __init__(self):
         self.progress, self.succeeds, self.started = [], True, []
+
+    async def describe_cluster(self):
+        return SimpleNamespace(awaits_migration=False)
 
     async def describe_upkeep(self):
         found = self.progress.pop(0)
