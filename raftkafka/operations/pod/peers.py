@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
+from raftkafka.client.types import OldReleaseError
 from raftkafka.model.api import Request, ResponseT_co
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.operations.as_node import as_node
@@ -30,6 +31,7 @@ class Peers:
         self._release = release
         _, self._connect = as_node(login_file(release, node_id))
         self.reasons: dict[int, str] = {}
+        self.has_met_old_release = False
 
     async def ask(self, node_ids: Iterable[int], request: Request[ResponseT_co]) -> dict[int, ResponseT_co]:
         """The responses of the pods that respond."""
@@ -46,5 +48,6 @@ class Peers:
                 finally:
                     channel.abort()
         except (RaftKafkaError, OSError) as error:
+            self.has_met_old_release |= isinstance(error, OldReleaseError)
             self.reasons[node_id] = str(error) or f"{self._release.host(node_id)} does not answer"
             return None

@@ -1,6 +1,7 @@
 """Helm's hook before an upgrade or a rollback.
 
-Layer 5. Invariant: no node is removed for a StatefulSet that Kubernetes has refused in a dry run.
+Layer 5. Invariants: a cluster that needs a migration is never rolled; no node is removed for a StatefulSet that Kubernetes
+has refused in a dry run.
 """
 
 from __future__ import annotations
@@ -10,11 +11,15 @@ import json
 from collections.abc import Mapping
 from typing import Any, Final
 
+from raftkafka.model.api.cluster import DescribeCluster
 from raftkafka.model.errors import RaftKafkaError
+from raftkafka.model.features import LOWEST_SERVED, NO_ROLLING_UPGRADE
 from raftkafka.operations.pod.kubernetes_api import KubernetesError, call, read_object
 from raftkafka.operations.pod.leaving import Rk, shrink_to
+from raftkafka.operations.pod.peers import Peers
 from raftkafka.operations.pod.release import Release
 from raftkafka.terminal.output import say
+from raftkafka.terminal.session import run
 
 _ATTEMPTS: Final = 5
 _CONFLICT: Final = 409
@@ -23,6 +28,8 @@ _REFUSED: Final = frozenset({400, _CONFLICT, 422})
 
 def prepare_upgrade(release: Release, replicas: int, environment: Mapping[str, str], rk: Rk) -> int:
     """`release` is the installed one. Return the exit code. Raises RaftKafkaError."""
+    if _serves_below_lowest_level(release):
+        raise RaftKafkaError(f"nothing was changed: {NO_ROLLING_UPGRADE}. To stop them, scale the StatefulSet to zero")
     installed = 0
     try:
         found = _free_replicas(release, environment)
@@ -37,6 +44,18 @@ def prepare_upgrade(release: Release, replicas: int, environment: Mapping[str, s
             ) from error
         say(f"the StatefulSet is not checked: {error}")
     return shrink_to(release, replicas, rk, installed=installed)
+
+
+def _serves_below_lowest_level(release: Release) -> bool:
+    """A cluster that does not answer may be stopped for its migration, or may need this upgrade as its repair."""
+    try:
+        release.renew_keystore()
+        peers = Peers(release, 0)
+    except (RaftKafkaError, OSError):
+        return False  # `shrink_to` reports it
+    answers = run(peers.ask(release.founders, DescribeCluster())).values()
+    serving = [each for each in answers if each.brokers and not each.awaits_migration]
+    return peers.has_met_old_release or any(each.feature_level < LOWEST_SERVED for each in serving)
 
 
 def _free_replicas(release: Release, environment: Mapping[str, str], attempts: int = _ATTEMPTS) -> Any:

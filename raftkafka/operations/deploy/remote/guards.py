@@ -1,16 +1,18 @@
 """What `rk deploy --install` refuses after it has looked at all hosts, and before it changes any. Layer 5.
 
 Invariants: a cluster is founded once; a directory changes only its own cluster, and never undoes what a newer copy did;
-no two machines run with one node id.
+no two machines run with one node id; a cluster that needs a migration is never rolled.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.features import LOWEST_SERVED, NO_ROLLING_UPGRADE
 from raftkafka.operations.deploy.cluster import FILE, Cluster
 from raftkafka.operations.deploy.remote.hosts import Host
 from raftkafka.operations.deploy.wishes import Draft
@@ -18,6 +20,8 @@ from raftkafka.terminal.output import joined
 
 Brokers = Sequence[Mapping[str, Any]]
 """Those of `rk cluster status --json`. Empty if no node serves."""
+_BEFORE_0_6_0: Final = re.compile(r"0\.[1-5]\.")
+"""The name of a build begins with its version."""
 
 
 def check_directory(directory: Path, draft: Draft, hosts: Sequence[Host]) -> None:
@@ -36,6 +40,14 @@ def check_directory(directory: Path, draft: Draft, hosts: Sequence[Host]) -> Non
                 f"{host.name} was changed from a newer {FILE} than that in {directory}, and this run would undo that: "
                 "get the newer one, as with git pull, or read it from the hosts with --recover"
             )
+
+
+def check_level(hosts: Sequence[Host], status: Mapping[str, Any] | None) -> None:
+    """Raises ConfigurationError. Nodes that are all stopped start together, and migrate if they must."""
+    # The oldest releases cannot be asked for their status with the cluster secret.
+    runs_old_release = any(host.facts.is_running and _BEFORE_0_6_0.match(host.facts.build) for host in hosts)
+    if runs_old_release or (status is not None and status["feature_level"] < LOWEST_SERVED):
+        raise ConfigurationError(f"nothing was changed: {NO_ROLLING_UPGRADE}")
 
 
 def is_founded(cluster: Cluster, hosts: Sequence[Host]) -> bool:

@@ -77,6 +77,7 @@ class _Run:
         self._live = LiveCluster(self._hosts, options.wait_s)
         guards.check_directory(directory, self._draft, self._hosts)
         status = self._live.status()
+        guards.check_level(self._hosts, status)
         self._brokers = [] if status is None else status["brokers"]
         self._cluster = self._as_it_is(self._draft.cluster, status)
         guards.check_founding(self._cluster, self._hosts, founds_again=options.founds_again)

@@ -16,6 +16,17 @@ WIPED = {"has_data": False}
 UNFOUNDED = {"has_data": False, "may_found": True}
 
 
+@pytest.mark.parametrize(("build", "status"), [("0.6.0-a", {"feature_level": 16}), ("0.1.0-a", None)])
+def test_a_cluster_below_level_17_is_not_rolled_but_may_start_after_a_full_stop(build, status):
+    hosts = Site().hosts
+    guards.check_level(hosts, {"feature_level": 17})
+    hosts[1].change(build=build)
+    with pytest.raises(ConfigurationError, match=r"nothing was changed.*release 0\.6\.0.*copy their disks"):
+        guards.check_level(hosts, status)
+    hosts[1].change(**DOWN)
+    guards.check_level(hosts, None)
+
+
 @pytest.mark.parametrize(
     ("record", "is_new", "said"),
     [

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import json
 from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from raftkafka.cli.main import main
-from raftkafka.model.api.cluster import DescribeQuorumResponse, QuorumReplica
+from raftkafka.client.types import OldReleaseError
+from raftkafka.model.api.cluster import DescribeClusterResponse, DescribedBroker, DescribeQuorumResponse, QuorumReplica
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError
 from raftkafka.operations.pod import first_voters as choosing
-from raftkafka.operations.pod import kubernetes_api, leaving, stateful_set
+from raftkafka.operations.pod import kubernetes_api, leaving, peers, stateful_set, upgrading
 from raftkafka.operations.pod.joining import credentials
 from raftkafka.operations.pod.kubernetes_api import KubernetesError
 from raftkafka.operations.pod.release import Release
@@ -152,3 +154,29 @@ def test_a_wrong_pod_name_is_one_line(release, monkeypatch, capsys):
     monkeypatch.setenv("POD_NAME", "other-1")
     assert main(["pod", "leave", str(release.directory)]) == 1
     assert capsys.readouterr().err == "rk: POD_NAME must be k-ORDINAL, the name of a pod of the StatefulSet\n"
+
+
+@pytest.mark.parametrize(
+    ("level", "fenced", "is_refused"),
+    [(16, False, True), (None, False, True), (16, True, False), (17, False, False)],
+    ids=["held", "before 0.6.0", "migrating", "current"],
+)
+def test_the_hook_does_not_roll_a_cluster_that_serves_below_level_17(release, monkeypatch, level, fenced, is_refused):
+    async def connect(host, port):
+        if level is None:
+            raise OldReleaseError(host)
+        broker = DescribedBroker(node_id=0, host=host, port=port, fenced=fenced)
+        answer = DescribeClusterResponse(cluster_id="c", controller_id=0, brokers=(broker,), feature_level=level)
+        return Mock(request=AsyncMock(return_value=answer))
+
+    changes = Mock(return_value={"spec": {"replicas": 5}})
+    (release.directory / "server.properties").touch()
+    monkeypatch.setattr(peers, "as_node", lambda _: ("", connect))
+    monkeypatch.setattr(upgrading, "_free_replicas", changes)
+    monkeypatch.setattr(upgrading, "shrink_to", lambda *_, **__: 0)
+    if is_refused:
+        with pytest.raises(RaftKafkaError, match=r"nothing was changed.*0\.6\.0.*copy their disks.*scale"):
+            upgrading.prepare_upgrade(release, 5, {}, main)
+    else:
+        assert upgrading.prepare_upgrade(release, 5, {}, main) == 0
+    assert changes.called is not is_refused
