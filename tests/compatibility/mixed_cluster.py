@@ -8,8 +8,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from raftkafka.client import Admin, AlterableConfig, ConfigResource, ResourceType
-from raftkafka.model.features import LOG_STATE
-from tests.compatibility.raw_state import STATE_FILE
 from tests.support.clusters import Cluster
 from tests.support.paths import ROOT
 from tests.support.release import Release
@@ -67,25 +65,6 @@ def keeps_logs(cluster: Cluster, node_id: int) -> Iterator[None]:
 
 def with_file(cluster: Cluster, name: str) -> list[int]:
     return [each for each in cluster.node_ids if (cluster.place(each).directory / name).exists()]
-
-
-async def refuses_old_release(cluster: Cluster, node_id: int, old_level: int) -> None:
-    """Start the node with the release after the feature level was raised, then with the present code again."""
-    await cluster.stop(node_id)
-    with keeps_logs(cluster, node_id):
-        cluster.old.add(node_id)
-        cluster.start(node_id)
-        assert await cluster.exit_code(node_id) != 0
-        # A release from before the state file refuses such a directory before it learns the level.
-        reason = (
-            "meta.properties is damaged or of another version"
-            if node_id in with_file(cluster, STATE_FILE) and old_level < LOG_STATE
-            else "feature level"
-        )
-        assert reason in cluster.last_words(node_id)
-        cluster.old.discard(node_id)
-        cluster.start(node_id)
-        await in_sync(cluster)
 
 
 async def administer(cluster: Cluster, step: int) -> None:

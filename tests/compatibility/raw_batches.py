@@ -51,12 +51,15 @@ def header(batch: bytes) -> Header:
 def batches(partition: Path, *, only: Path | None = None) -> Iterator[bytes]:
     """The batches in a partition's directory, or of the segment `only`."""
     for segment in [only] if only else sorted(partition.glob("*.log")):
-        content = segment.read_bytes()
-        at = 0
-        while at < len(content):
-            end = at + 12 + header(content[at : at + _HEADER.size]).batch_length
-            yield content[at:end]
-            at = end
+        yield from split(segment.read_bytes())
+
+
+def split(segment: bytes) -> Iterator[bytes]:
+    at = 0
+    while at < len(segment):
+        end = at + 12 + header(segment[at : at + _HEADER.size]).batch_length
+        yield segment[at:end]
+        at = end
 
 
 def following(batch: bytes, *, left_out: int = 0) -> bytes:

@@ -10,18 +10,18 @@ import pytest
 
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import SUPPORTED
+from raftkafka.model.features import LOWEST_SERVED
 from tests.compatibility import raw_batches
 from tests.compatibility.contents import connected, contents, znodes
 from tests.compatibility.fill import LOAD, LOAD_GROUP, PROPERTIES, SESSION_ZNODE
-from tests.compatibility.raising import raise_level, restart
 from tests.compatibility.raw_batches import following, header
 from tests.compatibility.raw_state import STATE_FILE
+from tests.compatibility.restarting import restart
 from tests.support.archives import ARCHIVES, CHECKSUMS, FROZEN, Archive
 from tests.support.clusters import Cluster
 from tests.support.nodes.fixtures import ClusterFactory
 from tests.support.nodes.ports import free_port
-from tests.support.release import FIRST_RELEASE, PREVIOUS_RELEASE, RELEASE_0_4_0
+from tests.support.release import FIRST_RELEASE, PREVIOUS_RELEASE
 from tests.support.waiting import eventually
 
 
@@ -46,7 +46,9 @@ def opened(archive: Archive, new_cluster: ClusterFactory) -> Opened:
     first = cluster.place(2).directory
     cluster.configure(1, {"zookeeper.listener": f"127.0.0.1:{port}"})
     cluster.configure(2, {"log.dirs": f"{first},{first}-second"})
-    return Opened(cluster, archive.manifest, port)
+    manifest = archive.manifest
+    manifest["feature_level"] = max(manifest["feature_level"], LOWEST_SERVED)
+    return Opened(cluster, manifest, port)
 
 
 def test_frozen_data_never_changes() -> None:
@@ -59,8 +61,8 @@ def test_frozen_data_never_changes() -> None:
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("archive", [_marked(each, FIRST_RELEASE) for each in ARCHIVES])
-async def test_frozen_data_opens_whole_takes_more_and_opens_again(opened: Opened) -> None:
+@pytest.mark.parametrize("archive", [_marked(each, FIRST_RELEASE, PREVIOUS_RELEASE) for each in ARCHIVES])
+async def test_frozen_data_opens_whole_takes_more_and_opens_again(opened: Opened, archive: Archive) -> None:
     cluster = opened.cluster
     sent = {partition: last_batches(opened, partition) for partition in ("plain-0", "packed-zstd-0", f"{LOAD}-0")}
     cluster.start()
@@ -76,38 +78,14 @@ async def test_frozen_data_opens_whole_takes_more_and_opens_again(opened: Opened
     await is_whole(opened)
 
     before = await contents(cluster.bootstrap, cluster.node_ids)
-    await cluster.stop()
-    cluster.start()
-    await cluster.ready()
-    await is_whole(opened)
-    assert await contents(cluster.bootstrap, cluster.node_ids) == before
-    await session_ends(opened)
-    await cluster.stop()
-
-
-@pytest.mark.timeout(300)
-@pytest.mark.parametrize("archive", [_marked(each, RELEASE_0_4_0, PREVIOUS_RELEASE) for each in ARCHIVES])
-async def test_frozen_data_stays_whole_at_the_highest_level(opened: Opened, archive: Archive) -> None:
-    """The first restart comes at once, while the nodes may be between the formats."""
-    cluster = opened.cluster
-    sent = last_batches(opened, "plain-0")
-    cluster.start()
-    await cluster.ready()
-    await is_whole(opened)
-    await raise_level(cluster)
-    opened.manifest["feature_level"] = SUPPORTED.highest
-
-    await restart(cluster, is_killed=archive.state == "killed")
-    await is_whole(opened)
-    await write_on(opened)
-    before = await contents(cluster.bootstrap, cluster.node_ids)
     await restart(cluster, is_killed=archive.state != "killed")
     await is_whole(opened)
     assert await contents(cluster.bootstrap, cluster.node_ids) == before
-    for batch in sent:
-        await retried_batch_is_not_stored_twice(cluster, "plain-0", batch)
+    await retried_batch_is_not_stored_twice(cluster, "packed-zstd-0", sent["packed-zstd-0"][-1])
     assert all((each / STATE_FILE).exists() for each in cluster.directory.glob("node-*/"))
     assert not list(cluster.directory.glob("node-*/*-stray")), "a replica was set aside, and copied from another node"
+    await session_ends(opened)
+    await cluster.stop()
 
 
 async def is_whole(opened: Opened) -> None:

@@ -42,7 +42,8 @@ async def test_credentials_topics_and_copied_rights_survive(archive, new_cluster
     source, *followers = clusters
     for each in followers:
         await check_stored(each, port)
-        await check_memory(each, source)
+        if Archive(archive.path.with_name("killed.tar.xz")).manifest["feature_level"] >= fill.MEMORY_LEVEL:
+            await check_memory(each, source)
 
     async with Admin(source.bootstrap) as admin, Producer(source.bootstrap) as producer:
         for topic in fill.STATES:
@@ -70,8 +71,6 @@ async def check_stored(cluster, port):
 
 async def check_memory(cluster, source):
     async with Admin(cluster.bootstrap) as admin:
-        if (await admin.describe_cluster()).feature_level < fill.MEMORY_LEVEL:
-            return
         [former] = await admin.describe_links(fill.FORMER_LINK)
     assert any(repr(fill.HANDED_OVER) in each for each in former.notes)
     sources = KafkaSources(b"")

@@ -8,7 +8,7 @@ from raftkafka.client import Admin
 from raftkafka.model.api.offsets import EARLIEST_LOCAL
 from tests.compatibility import fill_tiers as fill
 from tests.compatibility.fill_tiers import HISTORY, PAYMENTS, RECORDS
-from tests.compatibility.raising import raise_level, restart
+from tests.compatibility.restarting import restart
 from tests.compatibility.tiered_records import check_history, check_payments
 from tests.support.archives import FROZEN, Archive
 from tests.support.waiting import eventually
@@ -48,13 +48,12 @@ async def test_they_are_read_continued_and_swept(archive, new_cluster):
 
 
 @pytest.mark.release
-async def test_they_are_read_at_the_highest_level(archive, new_cluster):
+async def test_they_are_read_after_a_stop_and_a_kill(archive, new_cluster):
     cluster = new_cluster(1)
     archive.unpack(cluster.directory)
     cluster.configure(1, fill.properties(cluster.directory))
     cluster.start()
     await cluster.ready()
-    await raise_level(cluster)
     for is_killed in (False, True):
         await restart(cluster, is_killed=is_killed)
         async with Admin(cluster.bootstrap) as admin:

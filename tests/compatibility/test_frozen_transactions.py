@@ -4,7 +4,7 @@ import pytest
 
 from raftkafka.client import Admin, Consumer, Producer
 from tests.compatibility.fill_transactions import ACL, PARTITION, PASSWORD, PROPERTIES, USER
-from tests.compatibility.raising import raise_level, restart
+from tests.compatibility.restarting import restart
 from tests.support.archives import FROZEN, Archive
 from tests.support.nodes.ports import free_port
 
@@ -34,10 +34,7 @@ async def test_they_open_take_more_and_open_again(archive, new_cluster):
     cluster.start()
     await cluster.ready()
     await take_more(b"first start")
-    await restart(cluster, is_killed=False)
-    await take_more(b"second start")
-    await raise_level(cluster)
     for is_killed in (True, False):
         await restart(cluster, is_killed=is_killed)
-        await take_more(b"at the highest level")
+        await take_more(b"a later start")
     await cluster.stop()

@@ -1,4 +1,4 @@
-"""Earlier releases read offsets that have tagged fields, so they need no feature level."""
+"""Release 0.6.0 reads offsets that have tagged fields, so they need no feature level."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from raftkafka.group.records import CommittedOffset, OffsetRecord, encode
-from tests.support.release import RELEASE_0_5_0, RELEASE_0_6_0, release
+from tests.support.release import RELEASE_0_6_0, release
 
 pytestmark = pytest.mark.timeout(900)
 
@@ -33,17 +33,6 @@ def loaded_by(commit, records):
         [old.python, "-c", LOAD], cwd=old.directory, input=written, capture_output=True, text=True, check=True
     )
     return json.loads(ended.stdout)
-
-
-def test_a_coordinator_of_the_previous_release_loads_everything_but_the_id():
-    rows = [["t", at, 40 + at, 3, metadata, 9] for at, metadata in enumerate(["", "note", "ü" * 4_000])]
-    written = []
-    for topic, partition, offset, epoch, metadata, time_ms in rows:
-        value = CommittedOffset(
-            offset=offset, leader_epoch=epoch, metadata=metadata, commit_timestamp_ms=time_ms, topic_id=b"t" * 16
-        )
-        written.append(OffsetRecord(group_id="g", topic=topic, partition=partition, value=value))
-    assert loaded_by(RELEASE_0_5_0, written) == [0, False, rows]
 
 
 def test_a_coordinator_of_release_0_6_0_takes_a_negative_offset_for_none_and_skips_the_time_of_expiry():

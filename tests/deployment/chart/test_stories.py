@@ -25,7 +25,7 @@ def test_story(story):
     tell(story)
 
 
-@pytest.mark.parametrize("story", ["pod-down", "by-hand", "from-0-3-0", "cached-names"])
+@pytest.mark.parametrize("story", ["pod-down", "by-hand", "cached-names"])
 def test_trouble(story):
     tell(story)
 

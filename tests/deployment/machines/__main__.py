@@ -13,14 +13,14 @@ from tests.deployment.machines.life import Life
 from tests.deployment.machines.logins import why_no_logins
 from tests.deployment.machines.site import Site
 from tests.deployment.machines.story import Story
-from tests.deployment.machines.upgrade import Upgrade, UpgradeWithoutBundles
+from tests.deployment.machines.upgrade import Upgrade
 from tests.deployment.systemd.archive import make_archive
 from tests.deployment.systemd.machine import why_no_machine
 from tests.support.console.browser import why_not as why_no_browser
 from tests.support.faults.hosts import why_no_hosts
 from tests.support.monitoring.prometheus_server import why_no_prometheus
 from tests.support.plugins.skips import is_refused
-from tests.support.release import PREVIOUS_RELEASE, RELEASE_0_4_0, release
+from tests.support.release import PREVIOUS_RELEASE, release
 
 
 def main() -> int:
@@ -42,10 +42,9 @@ def main() -> int:
             with Site() as site:
                 tell(site, (Story if options.only == "short" else Life)(site, archive).chapters())
         if options.only in (None, "upgrade"):
-            for commit, story in ((PREVIOUS_RELEASE, Upgrade), (RELEASE_0_4_0, UpgradeWithoutBundles)):
-                previous = make_archive(Path(scratch, commit), release(commit).directory)
-                with Site() as site:
-                    tell(site, story(site, archive, previous).chapters())
+            previous = make_archive(Path(scratch, PREVIOUS_RELEASE), release(PREVIOUS_RELEASE).directory)
+            with Site() as site:
+                tell(site, Upgrade(site, archive, previous).chapters())
     print(f"\npassed in {time.monotonic() - began:.0f} s", flush=True)
     return 0
 

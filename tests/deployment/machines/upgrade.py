@@ -10,7 +10,7 @@ from pathlib import Path
 
 from raftkafka.model.features import SUPPORTED
 from tests.deployment.machines import manual
-from tests.deployment.machines.administrator import DIRECTORY, Administrator, unpack
+from tests.deployment.machines.administrator import Administrator, unpack
 from tests.deployment.machines.application import Application
 from tests.deployment.machines.obstacles import until_none
 from tests.deployment.machines.site import NODES, Site, host_name, shell, side_by_side
@@ -32,7 +32,6 @@ class Upgrade:
 
     def previous_release(self) -> None:
         self._install_previous()
-        # Release 0.5.0 has no profiles, and its way must keep working after the upgrade.
         self._admin.follow(["export RK_COMMAND_CONFIG=$PWD/cluster/admin.properties"])
         self._admin.wait_until_healthy()
         self._application.start()
@@ -40,7 +39,7 @@ class Upgrade:
     def upgrade(self) -> None:
         assert self._running_versions() == {_version(self._previous)}
         level = self._admin.status()["feature_level"]
-        assert "rk cluster upgrade" in self._admin.follow(self._manual["Upgrade"])
+        self._admin.follow(self._manual["Upgrade"])
         assert self._admin.status()["feature_level"] == level
         self._admin.wait_until_healthy()
         self._application.assert_writes()
@@ -82,32 +81,6 @@ class Upgrade:
             self._site.hosts[node].run("cat", f"/proc/{pid}/cmdline") for node, pid in self._admin.processes().items()
         ]
         return {line.stdout.removeprefix("/opt/raftkafka/versions/").partition("-")[0] for line in lines}
-
-
-class UpgradeWithoutBundles(Upgrade):
-    """The install.sh of release 0.4.0 takes no bundle, so a bundle's files are copied as that manual said."""
-
-    def _install_previous(self) -> None:
-        self._admin.install_wheel(self._archive)
-        self._admin.run(WRITE_BUNDLES)
-        side_by_side(self._install_by_hand, NODES)
-        first = ("rk", "user", "set", "admin", "--server-properties", "/etc/raftkafka/server-1.properties")
-        password = self._admin.read("secrets/admin.password")
-
-        def refusal() -> object:
-            done = self._site.hosts[1].run(*first, stdin=password, check=False)
-            return done.returncode and done.stdout
-
-        until_none(refusal, "the first user exists")
-
-    def _install_by_hand(self, node: int) -> None:
-        host = self._site.hosts[node]
-        unpack(self._previous, host, "previous")
-        self._site.copy(f"{DIRECTORY}/{host.name}", host)
-        shell(host, "previous/install.sh")
-        files = f"{host.name}/{{server-{node}.properties,node-{node}.pem,ca.pem,cluster.secret}}"
-        shell(host, f"install -g raftkafka -m 640 {files} /etc/raftkafka/ && rm -r {host.name}")
-        shell(host, f"systemctl enable --quiet --now raftkafka@{node}")
 
 
 def _version(archive: Path) -> str:

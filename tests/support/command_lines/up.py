@@ -10,8 +10,8 @@ from tests.support.nodes.ports import claim_block
 from tests.support.rk import command, script
 from tests.support.waiting import PATIENCE_S, wait_until
 
-PORT = claim_block(range(28_000, 32_000, 200)) + 1
-"""Above the ports of `tests.support.nodes.ports`, because `rk up` needs consecutive ports."""
+PORT = claim_block(range(29_000, 32_000, 200)) + 1
+"""Above the ports of `tests.support.nodes.ports` and of the frozen links, because `rk up` needs consecutive ports."""
 SERVERS = f"127.0.0.1:{PORT}"
 
 

@@ -40,7 +40,7 @@ def test_every_earlier_release_has_frozen_data():
     assert {commit for _, commit, _ in table_of_releases()[:-1]} <= frozen
 
 
-def test_the_upgrades_start_from_the_first_and_the_previous_release():
+def test_the_tests_know_the_first_and_the_previous_release():
     commits = [commit for _, commit, _ in table_of_releases()]
     assert FIRST_RELEASE.startswith(commits[0])
     assert PREVIOUS_RELEASE.startswith(commits[-2])

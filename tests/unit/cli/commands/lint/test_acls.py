@@ -1,4 +1,4 @@
-"""`rk lint` on stored ACLs. `tests/compatibility/test_upgrade_names.py` runs it beside nodes of release 0.2.0."""
+"""`rk lint` on stored ACLs. `tests/compatibility/test_migration_names.py` runs it beside nodes of release 0.2.0."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Nodes of release 0.4.0 end at every start once a topic with a long name is deleted. An upgrade brings them back."""
+"""Nodes of release 0.4.0 end at every start once a topic with a long name is deleted. The migration brings them back."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.support.nodes.fixtures import assert_no_traceback
 from tests.support.release import RELEASE_0_4_0, release
 from tests.support.waiting import eventually
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.release, pytest.mark.timeout(900), pytest.mark.usefixtures("client_of_old_nodes")]
 
 LONG_NAME = "n" * 230
 

@@ -11,7 +11,7 @@ from raftkafka.client import Admin
 from raftkafka.model.rights import AclFilter
 from raftkafka.operations.certificates import issue_into
 from raftkafka.operations.local.layout import HOST
-from tests.compatibility.mixed_cluster import mixed_cluster, restart
+from tests.compatibility.mixed_cluster import mixed_cluster
 from tests.support.nodes.fixtures import assert_no_traceback
 from tests.support.nodes.security import AUTHORIZER
 from tests.support.release import RELEASE_0_2_0, release
@@ -23,6 +23,7 @@ from tests.support.waiting import eventually
 pytestmark = [
     pytest.mark.release,
     pytest.mark.timeout(900),
+    pytest.mark.usefixtures("client_of_old_nodes"),
     pytest.mark.skipif(not has_ipv6(), reason="this machine has no IPv6"),
 ]
 
@@ -88,12 +89,6 @@ class Named:
         }
         return {**found, "::1": await creatable("::1", more.raft, TOPICS, tls=self.tls["eve"])}
 
-    async def check_verdicts(self) -> None:
-        """An old node asks a new controller on behalf of no user, so each node has the verdicts of its own release."""
-        old = self.cluster.old
-        for node_id in self.cluster.node_ids:
-            assert await self.verdicts(node_id) == (BEFORE if node_id in old else AFTER), (node_id, old)
-
     async def warnings(self) -> list[str]:
         done = await rk_async("lint", "--json", *[each.properties for each in self.cluster.places])
         assert done.stderr == "", done.stdout
@@ -120,14 +115,11 @@ async def test_lint_reports_what_changes_and_the_former_spellings_keep_matching(
             for acl in acls:
                 assert any(f"topic {acl.resource_name}" in each and words in each for each in warnings), acl
 
-        # The controller is upgraded last, so that new nodes forward to an old one.
-        controller = await cluster.controller()
-        for node_id in sorted(cluster.node_ids, key=lambda each: each == controller):
-            await restart(cluster, node_id, old=False)
-            await named.check_verdicts()
-        controller = await cluster.controller()
-        await restart(cluster, next(each for each in cluster.node_ids if each != controller), old=True)
-        await named.check_verdicts()
+        await cluster.stop()
+        cluster.old.clear()
+        cluster.start()
+        await cluster.ready()
+        assert [await named.verdicts(each) for each in cluster.node_ids] == [AFTER] * 3
 
         async with Admin(cluster.bootstrap) as admin:
             filters = [AclFilter(resource_name=each.resource_name, host=each.host) for each in IDLE]

@@ -1,0 +1,73 @@
+"""After a kill at any step of its migration, frozen data holds what it holds after a migration without a kill.
+
+The files test_frozen*.py show with real nodes that the latter is whole.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from raftkafka.model.features import LOWEST_SERVED
+from tests.compatibility import raw_batches
+from tests.compatibility.simulated_archives import Contents, Migrating, Nodes, clusters_in
+from tests.support.archives import FROZEN, Archive
+from tests.support.release import FIRST_RELEASE, RELEASE_0_4_0, RELEASE_0_5_0
+
+ALL = [Archive(each) for each in sorted(FROZEN.glob("*/*.tar.xz"))]
+OF_RELEASES = [
+    Archive(FROZEN / commit[:7] / f"{state}.tar.xz")
+    for commit in (FIRST_RELEASE, RELEASE_0_4_0, RELEASE_0_5_0)
+    for state in ("killed", "stopped")
+]
+IN_CI = {"9ab90b8-stopped", "74cd462-write_journal", "461d662-transactions"}
+
+
+def marked(archive: Archive) -> pytest.ParameterSet:
+    return pytest.param(archive, marks=() if str(archive) in IN_CI else pytest.mark.release, id=str(archive))
+
+
+def assert_same(found: Contents, expected: Contents, nodes: Nodes) -> None:
+    assert found.metadata == expected.metadata
+    assert found.metadata["feature_level"] >= LOWEST_SERVED
+    assert found.starts == expected.starts
+    for (node_id, partition), batches in expected.batches.items():
+        # Which unacknowledged batches survive depends on the election.
+        end = _common_end(nodes, partition) if len(nodes) > 1 else float("inf")
+        kept = [each for each in batches if raw_batches.header(each).next_offset <= end]
+        assert found.batches[node_id, partition][: len(kept)] == kept, (node_id, partition)
+
+
+def _common_end(nodes: Nodes, partition: str) -> int:
+    folders = [path / partition for paths in nodes.values() for path in paths if (path / partition).exists()]
+    ends = [
+        max((raw_batches.header(each).next_offset for each in raw_batches.batches(it)), default=0) for it in folders
+    ]
+    return min(ends, default=0)
+
+
+@pytest.mark.parametrize("archive", map(marked, ALL))
+def test_one_migration_outlasts_a_kill_at_each_of_its_steps(archive: Archive, tmp_path: Path) -> None:
+    archive.unpack(tmp_path)
+    for nodes in clusters_in(tmp_path):
+        expected = Migrating(nodes).migrate()
+        assert any(expected.batches.values())
+        killed = Migrating(nodes, lambda _: True)
+        assert_same(killed.migrate(), expected, nodes)
+        assert {"starting", "migrated"} <= {each.phase for each in killed.steps}
+
+
+@pytest.mark.release
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("archive", OF_RELEASES, ids=str)
+def test_a_fresh_copy_outlasts_a_single_kill_at_any_step(archive: Archive, tmp_path: Path) -> None:
+    """The first kill of the other test uses up the marks of a clean stop."""
+    archive.unpack(tmp_path)
+    [nodes] = clusters_in(tmp_path)
+    undisturbed = Migrating(nodes)
+    expected = undisturbed.migrate()
+    for step in undisturbed.steps:
+        killed = Migrating(nodes, step.__eq__)
+        assert_same(killed.migrate(), expected, nodes)
+        assert killed.kills == 1, step
