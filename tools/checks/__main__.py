@@ -69,7 +69,8 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("level", choices=LEVELS)
     parser.add_argument("parts", nargs="*", default=[], help="run only these parts")
     parser.add_argument("--list", action="store_true", help="print the commands and run nothing")
-    parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="parts at a time")
+    # One more than there are cores, because real nodes also wait for disks and time-outs.
+    parser.add_argument("--jobs", type=int, default=(os.cpu_count() or 1) + 1, help="parts at a time")
     parser.add_argument("--fresh", action="store_true", help="forget an unfinished run")
     parser.add_argument("--keep", action="store_true", help="in the release check, count the passes of earlier commits")
     given = parser.parse_intermixed_args(arguments)

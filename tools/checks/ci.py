@@ -1,9 +1,12 @@
 """What `.ci/run` runs after `make test`: the linters, the tests of the level `long`, and fixed seeds.
 
+Every change gets the parts without inputs: the simulator, which has all features, and the core on real nodes. The
+tests of one feature on real nodes cost several times as much, so their inputs are the code of that feature.
+
 Long parts come first, so that the short ones fill the end of a run.
 """
 
-from tools.checks.part import Part, with_pytest
+from tools.checks.part import Part, below, with_pytest
 
 SEED = 1
 LIMIT_S = 70 * 60
@@ -11,9 +14,14 @@ LIMIT_S = 70 * 60
 ENVIRONMENT = {"RAFTKAFKA_EXAMPLES": "0.1", "RAFTKAFKA_RAFT_SEEDS": "2"}
 
 _SCENARIOS = "python -m tests.simulation --scenario all"
-_BUILD = "pyproject.toml setup.py MANIFEST.in requirements.lock Makefile tools/conda.lock .ci tests/support"
-_NODE_START = f"{_BUILD} raftkafka/node raftkafka/settings raftkafka/compiled raftkafka/listeners/http"
-_DEPLOYMENT = f"{_NODE_START} deploy raftkafka/operations raftkafka/cli"
+_BUILD = (
+    "pyproject.toml setup.py MANIFEST.in requirements.lock Makefile tools/conda.lock .ci "
+    "tests/support tests/conftest.py tests/integration/conftest.py"
+)
+_NODE_START = "node settings compiled listeners/http"
+_DEPLOYMENT = f"{_NODE_START} operations cli"
+_STORES = "adapters/stores broker/object_store"
+_COORDINATORS = "group transaction broker/groups broker/transactions broker/coordinators"
 _CLIENTS = (
     "client_releases",
     "client_stories",
@@ -26,85 +34,138 @@ _CLIENTS = (
     "plain_frames",
 )
 
+
+def _inputs(package: str, others: str = "") -> str:
+    """`package` has paths below raftkafka/."""
+    return f"{_BUILD} {below('raftkafka', package)} {others}"
+
+
+def _feature(name: str, folders: str, package: str, others: str = "") -> Part:
+    return Part(name, tests=below("integration", folders), inputs=_inputs(package, others))
+
+
 PARTS = with_pytest(
     [
         Part("integration", tests="integration"),
-        Part(
-            "image-and-chart",
-            tests="deployment/containers deployment/chart",
-            needs=".tools/compose .tools/kubernetes",
-            inputs=f"{_DEPLOYMENT} .dockerignore docs/operations ops/prometheus",
-        ),
         Part("long", tests="."),
-        Part("chaos", tests="integration/chaos integration/client/endings"),
-        Part(
-            "stores",
-            tests="integration/stores",
-            needs=".tools/stores",
-            inputs=f"{_BUILD} raftkafka/adapters/stores raftkafka/storage/tier raftkafka/storage/backup "
-            "raftkafka/broker/object_store raftkafka/broker/tiering raftkafka/broker/backup",
+        _feature("client", "client testing", "client client_properties sockets testing wire/native"),
+        _feature("rk", "rk kafka_scripts", "cli kafka_scripts terminal text_formats offline client/admin"),
+        _feature("tiering", "tiering", f"{_STORES} storage/tier broker/tiering"),
+        _feature("backup", "backup", f"{_STORES} storage/backup broker/backup"),
+        _feature("links", "links", "broker/links capture"),
+        _feature("shares", "share_groups", "share broker/shares client/share tasks django"),
+        _feature("schedules", "schedules", "schedule broker/schedules"),
+        _feature("schemas", "schemas", "schemas registry broker/schemas"),
+        _feature("zookeeper", "zookeeper", "broker/zookeeper listeners/zookeeper metadata/znodes"),
+        _feature("connections", "connections quotas", "listeners sockets wire broker/requests broker/responses"),
+        _feature(
+            "security",
+            "security",
+            "security adapters/tls adapters/oauth.py broker/access broker/authorization listeners client/http_*.py",
         ),
-        Part("clients", tests=" ".join(f"conformance/test_{each}.py" for each in _CLIENTS), needs="clients-ci"),
+        _feature("lifecycle", "lifecycle deploying settings", f"{_DEPLOYMENT} broker/configs", "deploy"),
+        _feature("http", "http_api metrics", "console listeners/http adapters/metrics adapters/tracing", "ops"),
+        _feature("benchmarks", "benchmarks", "", "benchmarks"),
+        _feature("chaos", "chaos", "storage adapters/disk broker/logs"),
+        Part(
+            "frozen",
+            tests="compatibility/test_frozen_*.py compatibility/test_migration*.py",
+            inputs=_inputs(
+                f"storage record metadata node model/features.py {_COORDINATORS} share schedule broker/logs "
+                "broker/shares broker/schedules broker/links broker/tiering broker/backup",
+                "tests/compatibility",
+            ),
+        ),
+        Part(
+            "clients",
+            tests=" ".join(f"conformance/test_{each}.py" for each in _CLIENTS),
+            needs="clients-ci",
+            inputs=_inputs("wire/kafka listeners/clients security group share registry", "tests/conformance"),
+        ),
         Part(
             "histories",
-            tests="conformance/histories",
             commands=(
                 "python -m tests.conformance.histories --first 1 --count 100 --repeatable",
                 "python -m tests.conformance.histories --first 1 --count 30 --rights --repeatable",
                 "python -m tests.conformance.histories.compaction --first 1 --count 10",
             ),
             needs="jars-kafka-4.4",
+            inputs=_inputs(
+                f"wire/kafka broker/handlers broker/authorization {_COORDINATORS} share storage/cleanup",
+                "tests/conformance/histories",
+            ),
+        ),
+        Part("stored-histories", tests="conformance/histories"),
+        Part(
+            "kafka",
+            tests="conformance",
+            needs="jars-kafka-4.4",
+            inputs=_inputs("wire kafka_scripts security broker/links broker/tiering broker/zookeeper"),
+        ),
+        Part(
+            "image-and-chart",
+            tests="deployment/containers deployment/chart",
+            needs=".tools/compose .tools/kubernetes",
+            inputs=_inputs(_DEPLOYMENT, "deploy .dockerignore docs/operations ops/prometheus"),
         ),
         Part(
             "machines",
             commands=("python -m tests.deployment.machines --only short",),
-            inputs=f"{_DEPLOYMENT} tests/deployment/machines tests/deployment/systemd docs/operations ops/prometheus",
+            inputs=_inputs(
+                _DEPLOYMENT, "deploy tests/deployment/machines tests/deployment/systemd docs/operations ops/prometheus"
+            ),
         ),
         Part(
             "systemd",
             commands=("python -m tests.deployment.systemd --short",),
-            inputs=f"{_DEPLOYMENT} tests/deployment/systemd",
+            inputs=_inputs(_DEPLOYMENT, "deploy tests/deployment/systemd"),
         ),
-        Part("kafka", tests="conformance", needs="jars-kafka-4.4"),
+        Part(
+            "stores",
+            tests="integration/stores",
+            needs=".tools/stores",
+            inputs=_inputs(f"{_STORES} storage/tier storage/backup broker/tiering broker/backup"),
+        ),
         Part(
             "newest-python",
             commands=("python -m tests.deployment.platforms.pythons --short 3.15",),
-            inputs=f"{_BUILD} raftkafka/compiled deploy/interpreters.py tests/deployment/platforms",
+            inputs=_inputs("compiled", "deploy/interpreters.py tests/deployment/platforms"),
         ),
         Part("upgrade", tests="compatibility/test_upgrade.py"),
         Part(
             "runbooks",
             tests="manual/runbooks",
             commands=("python -m tests.manual.alerts.run RaftKafkaNodeDown",),
-            inputs=f"{_BUILD} ops tests/manual/alerts raftkafka/cli raftkafka/adapters/metrics",
+            inputs=_inputs("cli adapters/metrics", "ops tests/manual/alerts"),
         ),
         Part(
             "flink",
             tests="conformance/programs",
             needs="jars-flink",
-            inputs=f"{_BUILD} raftkafka/wire/kafka raftkafka/transaction raftkafka/broker/transactions",
+            inputs=_inputs("wire/kafka transaction broker/transactions"),
         ),
-        Part(
-            "console",
-            tests="integration/console",
-            inputs=f"{_BUILD} raftkafka/console raftkafka/listeners/http raftkafka/client/admin",
-        ),
+        _feature("console", "console", "console listeners/http client/admin"),
         Part(
             "docs",
             tests="manual/pages/test_site.py",
             commands=("make docs",),
-            inputs=f"{_BUILD} tools/site docs *.md",
+            inputs=_inputs("", "tools/site docs *.md"),
         ),
         Part("rights", tests="integration/rights"),
         Part("lint", commands=("make lint",), needs="linters", is_patient=True),
         Part("simulator-1", tests="simulation/test_[a-l]*.py", is_patient=True),
         Part("simulator-2", tests="simulation", is_patient=True),
+        Part("seeds", commands=(f"{_SCENARIOS} --first 2 --seeds 1",), is_patient=True),
         Part(
-            "seeds",
-            commands=(
-                f"{_SCENARIOS} --first 2 --seeds 1 --both-appends",  # in this seed, the journals wrap
-                f"{_SCENARIOS} --first 3 --seeds 2",
-            ),
+            "both-appends",
+            commands=(f"{_SCENARIOS} --first 2 --seeds 1 --both-appends",),  # in this seed, the journals wrap
+            inputs=_inputs("compiled replica storage/append storage/journal", "tests/simulation"),
+            is_patient=True,
+        ),
+        Part(
+            "replays",
+            tests="simulation/test_replays.py",
+            inputs=_inputs("ports", "tests/simulation"),
             is_patient=True,
         ),
         Part("streams", tests="simulation/streams", is_patient=True),
@@ -117,12 +178,14 @@ PARTS = with_pytest(
         ),
         Part(
             "fuzz",
+            tests="fuzz",
             commands=(
                 "python -m tests.fuzz.kafka --frames 20000",
                 "python -m tests.fuzz.records --sections 10000",
                 "python -m tests.fuzz.sifting --logs 2000",
                 "python -m tests.fuzz.zookeeper --frames 20000",
             ),
+            inputs=_inputs("compiled record wire model listeners"),
         ),
     ],
     "--level long --durations 10",

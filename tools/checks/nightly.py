@@ -3,6 +3,8 @@
 An interrupted run repeats its unfinished parts, so split a part that takes much more than 20 minutes.
 """
 
+from dataclasses import replace
+
 from tools.checks import ci
 from tools.checks.part import Part
 
@@ -35,7 +37,11 @@ _HUNT = "python -m tests.simulation.mutation_table"
 _CHURN = "python -m benchmarks soak --only churn --seed $RAFTKAFKA_SEED"
 
 PARTS = [
-    *[part for part in ci.PARTS if part.inputs],
+    *[replace(part, name=f"ci-{part.name}") for part in ci.PARTS if part.inputs],
+    Part(
+        "examples",
+        commands=("python -m pytest tests/unit tests/integration/http_api tests/integration/client/endings",),
+    ),
     Part("rights-1", commands=(f"python -m tests.integration.rights {_FRESH} --count 20",)),
     Part("rights-2", commands=("python -m tests.integration.rights --first $((RAFTKAFKA_SEED + 20)) --count 20",)),
     Part(

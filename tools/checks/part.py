@@ -33,6 +33,10 @@ class Part:
         return paths
 
 
+def below(folder: str, paths: str) -> str:
+    return " ".join(f"{folder}/{each}" for each in paths.split())
+
+
 def with_pytest(parts: Sequence[Part], options: str, root: Path = ROOT) -> list[Part]:
     """Give each part a first command that runs its own tests."""
     named = [path for part in parts for path in part.paths(root)]

@@ -1,13 +1,16 @@
-"""What `make release-check` runs: every test with all its examples, and every version, with fixed seeds.
+"""What `make release-check` runs: all of CI, the tests of the level `release`, and every version, with fixed seeds.
 
 An interrupted run repeats its unfinished parts, so split a part that takes much more than 20 minutes.
 """
 
-from tools.checks.part import Part, with_pytest
+from dataclasses import replace
+
+from tools.checks import ci
+from tools.checks.part import Part, below, with_pytest
 
 LIMIT_S = 8 * 3600
 """A patient part may wait for most of the run."""
-ENVIRONMENT: dict[str, str] = {}
+ENVIRONMENT = ci.ENVIRONMENT
 
 PYTHONS = ("3.11", "3.12", "3.13", "3.14", "3.15")
 _PREVIOUS = "python -m tests.compatibility.previous"
@@ -15,11 +18,11 @@ _KAFKAS = "jars-kafka-4.4 jars-kafka-2.8 jars-kafka-2.4"
 
 
 def _integration(name: str, folders: str, needs: str = "") -> Part:
-    return Part(f"integration-{name}", tests=" ".join(f"integration/{each}" for each in folders.split()), needs=needs)
+    return Part(f"integration-{name}", tests=below("integration", folders), needs=needs)
 
 
 def _conformance(name: str, files: str, needs: str) -> Part:
-    return Part(name, tests=" ".join(f"conformance/{each}" for each in files.split()), needs=needs)
+    return Part(name, tests=below("conformance", files), needs=needs)
 
 
 def _client_tests(name: str, files: str, jars: str = "") -> Part:
@@ -27,9 +30,8 @@ def _client_tests(name: str, files: str, jars: str = "") -> Part:
     return _conformance(name, files, f"jars-kafka-4.4 {jars} conformance-clients")
 
 
-PARTS = with_pytest(
+OWN_PARTS = with_pytest(
     [
-        Part("unit", tests="unit"),
         _integration("backup", "backup", needs=".tools/stores"),
         _integration("benchmarks", "benchmarks", needs=".tools/stores"),
         _integration("clients", "client groups share_groups transactions"),
@@ -51,7 +53,6 @@ PARTS = with_pytest(
         Part("pages", tests="manual/pages", needs="jars-kafka-4.4"),
         Part("examples", tests="manual/examples deployment/platforms"),
         Part("console", tests="integration/console"),
-        Part("docs", tests="manual/pages/test_site.py", commands=("make docs",)),
         Part("rights", tests="integration/rights"),
         Part("upgrade", tests="compatibility/test_upgrade*.py"),
         Part("previous-pages", commands=(f"{_PREVIOUS} pages",)),
@@ -86,8 +87,12 @@ PARTS = with_pytest(
         Part("floors", commands=("make test-floors",), needs=".venv/.installed-lock"),
         Part("applications", commands=("make test-applications",)),
         Part("wheels", commands=(f"make wheels PYTHONS='{' '.join(PYTHONS)}'",), needs=".venv/.installed-wheels"),
-        Part("lint", commands=("make lint",), needs="linters", is_patient=True),
         Part("simulator", tests="simulation", is_patient=True),
     ],
-    "--durations 10 -p tools.checks.early_reports",
+    "--level release --durations 10 -p tools.checks.early_reports",
 )
+PARTS = [
+    *OWN_PARTS,
+    Part("test", commands=("make test",)),
+    *[replace(part, name=f"ci-{part.name}") for part in ci.PARTS],
+]

@@ -127,8 +127,16 @@ def test_every_input_exists():
 
 
 def test_what_ci_may_leave_out_runs_every_night():
-    assert {part for part in ci.PARTS if part.inputs} <= set(nightly.PARTS)
-    assert len({part.name for part in nightly.PARTS}) == len(nightly.PARTS)
+    assert {part.commands for part in ci.PARTS if part.inputs} <= {part.commands for part in nightly.PARTS}
+
+
+def test_the_release_check_has_all_of_ci():
+    assert {("make test",), *(part.commands for part in ci.PARTS)} <= {part.commands for part in release.PARTS}
+
+
+@pytest.mark.parametrize("level", [ci, nightly, release], ids=["ci", "nightly", "release"])
+def test_no_two_parts_share_a_name(level):
+    assert len({part.name for part in level.PARTS}) == len(level.PARTS)
 
 
 def test_a_part_has_the_processor_time_of_its_children(tmp_path):
@@ -160,15 +168,15 @@ def files_of(part):
     return set().union(*map(below, part.paths())).difference(*map(below, ignored))
 
 
-@pytest.mark.parametrize("level", [ci, release], ids=["ci", "release"])
-def test_every_test_file_belongs_to_exactly_one_part(level):
-    assert len({part.name for part in level.PARTS}) == len(level.PARTS)
-    found = Counter(file for part in level.PARTS for file in files_of(part))
+@pytest.mark.parametrize("parts", [ci.PARTS, release.OWN_PARTS], ids=["ci", "release"])
+def test_every_test_file_belongs_to_exactly_one_part(parts):
+    found = Counter(file for part in parts for file in files_of(part))
     assert found == Counter((ROOT / "tests").rglob("test_*.py"))
 
 
 def test_ci_has_a_test_in_every_place_that_it_names():
     for part in ci.PARTS:
-        for path in part.paths():
-            own = [file for file in files_of(part) if file.is_relative_to(ROOT / path)]
-            assert any("long" in possible_levels(file, ROOT) for file in own), path
+        for pattern in part.tests.split():
+            places = replace(part, tests=pattern).paths()
+            own = [file for file in files_of(part) if any(file.is_relative_to(ROOT / each) for each in places)]
+            assert any("long" in possible_levels(file, ROOT) for file in own), pattern
