@@ -63,24 +63,10 @@ such a group, and hand out partitions that are already owned.
 SHARE_GROUPS: Final = 7
 """The first level with share groups (KIP-932). An older coordinator would skip their records."""
 
-LINKS: Final = 8
-"""The first level with links. An older leader would let clients write to a mirrored topic."""
-
-WRITE_JOURNAL: Final = 9
-"""The first level at which a log directory has a journal. An older node would not replay it, and would lose records."""
-
-SHARE_CHANGES: Final = 10
-"""The first level at which the state of a share-partition is sent and stored as changes, and counts its lost records. An
-older coordinator would skip the changes, and an older leader could not read the counts.
-"""
-
 LINK_MEMORY: Final = 11
 """The first level at which the metadata has the origins of copied rights, the topics that a link has handed over, and
 the doubts about missed tombstones. An older node could not read them.
 """
-
-TIERING: Final = 12
-"""The first level with tiered storage. An older node would take the local start of a log for its earliest offset."""
 
 BACKUP: Final = 13
 """The first level with backups and restores. An older leader would serve a topic that is half restored."""
@@ -99,9 +85,6 @@ DYNAMIC_LIMITS: Final = 16
 """The first level at which the connection limits and the dead-letter settings change at run time, and a quota limits
 changes to topics. An older node would refuse these keys, and its metadata would diverge.
 """
-
-SCHEDULES: Final = 17
-"""The first level with delayed delivery. An older node would deliver nothing, and its retention would delete waiting records."""
 
 
 class KafkaFeature(NamedTuple):

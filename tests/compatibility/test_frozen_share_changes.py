@@ -5,7 +5,6 @@ import pytest
 from raftkafka.client import Admin, TopicPartition
 from raftkafka.group.share.records import Kind, decode_key, decode_value
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.features import SHARE_CHANGES
 from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_records
 from raftkafka.share import snapshot
@@ -14,6 +13,8 @@ from tests.compatibility.fill_consumer_groups import connected
 from tests.support.archives import ARCHIVES, Archive
 from tests.support.share_members import ACCEPT, REJECT, RELEASE, Worker
 
+SHARE_CHANGES = 10
+"""The first feature level at which the state of a share-partition is stored as changes."""
 WITH_CHANGES = [
     Archive(each.path.with_name("share_groups.tar.xz"))
     for each in ARCHIVES

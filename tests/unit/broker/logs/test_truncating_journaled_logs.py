@@ -3,7 +3,7 @@
 import pytest
 
 from raftkafka.model.errors import DiskFullError
-from raftkafka.model.features import LOG_STATE, WRITE_JOURNAL
+from raftkafka.model.features import LOG_STATE
 from raftkafka.storage.epoch_file import EPOCHS_FILE
 from tests.unit.broker.logs.restarted import journaled, key, topic
 
@@ -22,7 +22,7 @@ async def test_a_replay_does_not_bring_back_truncated_records(truncate, level):
 
 @pytest.mark.parametrize(("truncate", "durable_end"), [("truncate_to", 2), ("truncate_fully_and_start_at", 0)])
 async def test_records_that_a_full_disk_keeps_in_the_log_need_another_sync(truncate, durable_end):
-    node, log = await journaled(WRITE_JOURNAL)
+    node, log = await journaled(LOG_STATE - 1)
     log.appender.begin_epoch(1)
     node.fail(DiskFullError("no space"), "write_atomic", EPOCHS_FILE)
     with pytest.raises(DiskFullError):

@@ -130,11 +130,7 @@ class _Departure(Goal):
             except ApiError as error:
                 if error.code is ErrorCode.BROKER_ID_NOT_REGISTERED:
                     continue
-                if error.code not in (
-                    ErrorCode.INVALID_REPLICATION_FACTOR,
-                    ErrorCode.INVALID_REQUEST,
-                    ErrorCode.UNSUPPORTED_VERSION,
-                ):
+                if error.code not in (ErrorCode.INVALID_REPLICATION_FACTOR, ErrorCode.INVALID_REQUEST):
                     raise
             members.append(each)
         return tuple(members)
