@@ -371,7 +371,7 @@ class Node:
 
 def _leave_unchanged(parts: Parts) -> None:
     try:
-        parts.log_dirs.abandon()
+        parts.log_dirs.abandon(parts.registration.committed_epoch())
     except StorageError as error:
         _log.error("not closed cleanly: %s", error)
         parts.log_dirs.release()

@@ -20,7 +20,7 @@ from tests.support.simulated.loop import Incarnation
 from tests.support.stores.memory_store import MemoryStore
 
 NEVER_MS: Final = 1 << 40
-PATIENCE_S: Final = 120.0
+PATIENCE_S: Final = 30.0
 """In simulated time."""
 KEPT_FIELDS: Final = (
     "cluster_id",
@@ -123,15 +123,15 @@ class Migrating(World):
                 for node_id in self.nodes:
                     self.boot(node_id)
                 has_ended = await self.until(lambda: is_down() or self._is_settled(), timeout_s=PATIENCE_S)
-                assert has_ended, (self.history.unexpected, [each.node.rejoined() for each in self._running()])
+                assert has_ended, (
+                    self.history.unexpected,
+                    [each.node and each.node._parts and each.node.rejoined() for each in self.nodes.values()],
+                )
             found.append(self._contents())
 
         self.run(scenario())
         assert not self.history.unexpected
         return found[0]
-
-    def _running(self) -> list[SimNode]:
-        return [each for each in self.nodes.values() if each.is_ready]
 
     def _is_settled(self) -> bool:
         if not self.ready() or not all(each.node.rejoined()[0] for each in self.nodes.values()):

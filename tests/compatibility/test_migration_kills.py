@@ -47,7 +47,7 @@ def _common_end(nodes: Nodes, partition: str) -> int:
     return min(ends, default=0)
 
 
-@pytest.mark.parametrize("archive", map(marked, ALL))
+@pytest.mark.parametrize("archive", [marked(each) for each in ALL])
 def test_one_migration_outlasts_a_kill_at_each_of_its_steps(archive: Archive, tmp_path: Path) -> None:
     archive.unpack(tmp_path)
     for nodes in clusters_in(tmp_path):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from dataclasses import replace
 from pathlib import Path
 
@@ -14,7 +15,13 @@ from tests.support.release import RELEASE_0_2_0, RELEASE_0_4_0
 
 LONG_S = 70.0
 """Longer than the interval of every checkpoint."""
-_OF_EVERY_START = ("/__cluster_metadata/", "/.lock", "/meta.properties", "/partition-inventory")
+_OF_EVERY_START = (
+    "/__cluster_metadata/",
+    "/.lock",
+    "/.kafka_cleanshutdown",
+    "/meta.properties",
+    "/partition-inventory",
+)
 
 
 def world_on(tmp_path: Path, commit: str, state: str) -> Migrating:
@@ -28,9 +35,9 @@ def log_files(world: Migrating) -> dict[str, bytes]:
 
 
 @pytest.mark.parametrize(("commit", "state"), [(RELEASE_0_2_0, "stopped"), (RELEASE_0_4_0, "killed")])
-def test_nodes_that_wait_and_stop_change_neither_logs_nor_metadata(tmp_path, commit, state):
+def test_nodes_that_wait_and_stop_leave_their_logs_unchanged(tmp_path, commit, state):
     world = world_on(tmp_path, commit, state)
-    before = log_files(world)
+    before, epochs = log_files(world), {}
 
     async def scenario():
         for node_id in (1, 2):
@@ -40,14 +47,20 @@ def test_nodes_that_wait_and_stop_change_neither_logs_nor_metadata(tmp_path, com
         await asyncio.sleep(LONG_S)
         image = node.node.image
         assert image.awaits_migration
-        assert all(each.features.highest == image.feature_level for each in image.brokers.values())
+        # The simulator's addresses are new, so the leader has registered its own.
+        changed = [each.node_id for each in image.brokers.values() if each.features.highest > image.feature_level]
+        assert changed == [node.node.parts.consensus.leader_id]
         assert not list(node.partitions())
+        epochs.update({node_id: each.epoch for node_id, each in image.brokers.items()})
         for node_id in (1, 2):
             world.stop(node_id)
         assert await world.until(lambda: not any(each.is_up for each in world.nodes.values()), timeout_s=20)
 
     assert not world.run(scenario()).unexpected
     assert log_files(world) == before
+    for node_id in (1, 2) if state == "stopped" else ():
+        mark = world.nodes[node_id].disk.inode(f"/node-{node_id}/.kafka_cleanshutdown").content
+        assert json.loads(mark)["brokerEpoch"] == epochs[node_id]
 
 
 def test_a_node_that_has_come_and_gone_does_not_count(tmp_path):
@@ -57,10 +70,10 @@ def test_a_node_that_has_come_and_gone_does_not_count(tmp_path):
         for node_id in world.nodes:
             world.boot(node_id)
             if node_id != 1:
-                await asyncio.sleep(10)
+                await asyncio.sleep(5)
                 assert world.nodes[1].node.image.awaits_migration
                 world.kill(node_id)
-                await asyncio.sleep(10)
+                await asyncio.sleep(5)
 
     assert not world.run(scenario()).unexpected
 
@@ -75,7 +88,7 @@ def test_an_emptied_node_whose_settings_admit_more_holds_up_the_migration(tmp_pa
         for node_id in world.nodes:
             world.boot(node_id)
         assert await world.until(lambda: not emptied.is_up, timeout_s=20)
-        await asyncio.sleep(10)
+        await asyncio.sleep(5)
         assert world.nodes[1].node.image.awaits_migration
         emptied.settings = replace(emptied.settings, wider_access=())
         world.boot(3)

@@ -11,13 +11,20 @@ import logging
 import math
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.controller.service import ForNodes, Routes, Served, Submit
 from raftkafka.broker.jobs.problems import loop_time
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.decide.migration import decide_migration, missing_nodes, why_not_migrate
+from raftkafka.metadata.decide.migration import (
+    decide_migration,
+    decide_new_address,
+    is_at_its_address,
+    missing_nodes,
+    why_not_migrate,
+)
 from raftkafka.model.api.broker_lifecycle import (
     BrokerHeartbeat,
     BrokerHeartbeatResponse,
@@ -93,10 +100,14 @@ class Migration:
     async def _confirm(self, request: BrokerHeartbeat) -> BrokerHeartbeatResponse:
         if request.broker_epoch != NO_BROKER_EPOCH:
             raise self._met_earlier_release(request.broker_id)
-        if (arrival := self._arrivals.get(request.broker_id)) is not None:
-            arrival.confirmed_at = loop_time()
+        if (arrival := self._arrivals.get(request.broker_id)) is None:
+            return BrokerHeartbeatResponse()
+        arrival.confirmed_at = loop_time()
+        is_own = request.broker_id == self._consensus.node_id
         if not self._missing():
             await self._migrate(self._submit)
+        elif is_own and not is_at_its_address(self._store.image, arrival.request):
+            await self._submit(partial(decide_new_address, leader=arrival.request))
         return BrokerHeartbeatResponse()
 
     def _met_earlier_release(self, node_id: NodeId) -> ApiError:

@@ -372,11 +372,14 @@ class LogDirs:
         finally:
             self.release()
 
-    def abandon(self) -> None:
-        """After a failed start, leave the directories unchanged, including the clean-shutdown marker."""
+    def abandon(self, broker_epoch: BrokerEpoch | None = None) -> None:
+        """Leave the directories of a start that has opened no log unchanged, including the clean-shutdown marker.
+
+        `broker_epoch` is that of a registration of this start. With the earlier one, the disk would pass for an old copy.
+        """
         for opened in self._dirs:
             if opened.directory.was_clean:
-                opened.directory.mark_clean(opened.directory.previous_broker_epoch)
+                opened.directory.mark_clean(broker_epoch or opened.directory.previous_broker_epoch)
         self.release()
 
     def drop(self) -> None:

@@ -134,6 +134,11 @@ class Registration:
             not self.fenced and self._last_contact is not None and self._now() - self._last_contact <= self._session_s
         )
 
+    def committed_epoch(self) -> BrokerEpoch | None:
+        """The epoch of this start's registration in the image. A migration commits it before this broker is told."""
+        own = self._store.image.brokers.get(self._node_id)
+        return own.epoch if own is not None and own.incarnation_id == self._incarnation_id else None
+
     async def first_lease(self) -> None:
         """Wait until the controller has unfenced this broker for the first time."""
         await self._leased.wait()

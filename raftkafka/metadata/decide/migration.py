@@ -1,7 +1,7 @@
 """The migration of a cluster whose feature level is below the lowest that this release serves.
 
-Layer 1, pure. Invariant: one decision registers all nodes and raises the level. Until then the metadata does not change,
-so the earlier release can still start on every disk. See docs/design/raft.md.
+Layer 1, pure. Invariant: one decision registers all nodes and raises the level. Until then the metadata changes only
+if the leader has a new address, so the earlier release can still start on every disk. See docs/design/raft.md.
 """
 
 from __future__ import annotations
@@ -50,12 +50,27 @@ def decide_migration(
     for node_id in sorted(present.keys() & image.members().keys()):
         if why_not_migrate(working, present[node_id]) is not None:
             return unchanged
-        decided = decide_register(_as_stopped(working), _at_any_level(present[node_id]), alive=False).commands
-        allowed = tuple([each for each in decided if level_of(each) <= image.feature_level])
-        working = apply_all(working, index, allowed).image
-        commands += allowed
+        registration = _registration(working, present[node_id])
+        working = apply_all(working, index, registration).image
+        commands += registration
     raising = SetFeatureLevel(level=LOWEST_SERVED, replaces=image.feature_level)
     return Decision(commands=(*commands, raising), respond=_level_of)
+
+
+def is_at_its_address(image: Image, request: BrokerRegistration) -> bool:
+    """Whether other nodes find this one where the metadata says."""
+    known = image.brokers.get(request.broker_id)
+    return known is not None and known.listeners[0] == request.listeners[0]
+
+
+def decide_new_address(image: Image, leader: BrokerRegistration) -> Decision[UpdateFeaturesResponse]:
+    """Register a leader that has moved ahead of the other nodes, which cannot reach it otherwise. May pause."""
+    return Decision(commands=_registration(image, leader) if image.awaits_migration else (), respond=_level_of)
+
+
+def _registration(image: Image, request: BrokerRegistration) -> tuple[Command, ...]:
+    decided = decide_register(_as_stopped(image), _at_any_level(request), alive=False).commands
+    return tuple([each for each in decided if level_of(each) <= image.feature_level])
 
 
 def _level_of(image: Image) -> UpdateFeaturesResponse:
