@@ -1,6 +1,6 @@
 """The gzip, snappy, lz4 and zstd formats of record batches. Writes the Java client's formats and also reads variants.
 
-Layer 1, pure. The compressors come from zlib and from cramjam, which is imported on first use. Every decompressor takes
+Layer 1, pure. The algorithms come from zlib and from cramjam, which is imported on first use. Every decompressor takes
 an output limit and never produces more, as a guard against decompression bombs. That does not limit its time, because
 empty blocks, members and chunks yield nothing. The decompressors that are slow on those call `between` as they go.
 
@@ -9,7 +9,7 @@ empty blocks, members and chunks yield nothing. The decompressors that are slow 
 - snappy: the stream format of xerial's snappy-java (a 16-byte header, then length-prefixed chunks of at most 32 KiB).
   librdkafka's plain snappy is also read.
 - lz4: the frame format without checksums. Blocks of 64 KiB are independent, because Java readers refuse linked blocks.
-  Any frame is read.
+  cramjam cannot write it without block checksums, which some Go clients misread. Any frame is read.
 - zstd: one frame at level 3.
 """
 
@@ -17,9 +17,9 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Callable, Iterator
-from struct import Struct, error
-from struct import unpack_from as unpack
-from typing import Final
+from functools import cache
+from struct import Struct
+from typing import Any, Final
 
 from raftkafka.model.errors import CorruptionError
 
@@ -35,12 +35,16 @@ _GZIP_LEVEL: Final = 1  # higher levels take four times as long and save only a 
 
 SNAPPY_STRETCH_CHUNKS: Final = 128
 """Clients put 4 MiB into so many chunks."""
+_SNAPPY_SHORT_BYTES: Final = 1 << 10
+"""Only a client's last chunk is shorter. Such a chunk takes more time in Python than its output accounts for."""
 _XERIAL_MAGIC: Final = b"\x82SNAPPY\0"
 _XERIAL_HEADER: Final = _XERIAL_MAGIC + b"\0\0\0\1\0\0\0\1"  # version 1, readable from version 1 on
 _XERIAL_CHUNK_BYTES: Final = 32 << 10
 
 _LZ4_HEADER: Final = b"\x04\x22\x4d\x18\x60\x40\x82"  # magic, independent blocks, 64 KiB blocks, descriptor checksum
 _LZ4_BLOCK_BYTES: Final = 64 << 10
+_LZ4_SHORT_BYTES: Final = 256
+"""As `_SNAPPY_SHORT_BYTES`, for blocks."""
 _LZ4_PLAIN: Final = 1 << 31  # the bit of a block that is not compressed
 _LZ4_END: Final = b"\0\0\0\0"
 # Bits of the byte after the magic:
@@ -58,6 +62,14 @@ _LITTLE: Final = Struct("<I")
 
 class UnfoldsTooFarError(Exception):
     """The decompressed size would exceed the caller's limit."""
+
+
+@cache
+def _cramjam() -> Any:
+    """An import statement in each call would cost as much as decompressing a small batch."""
+    import cramjam
+
+    return cramjam
 
 
 def gzip_compress(plain: Packed) -> bytes:
@@ -101,23 +113,16 @@ def gzip_into(packed: Packed, out: memoryview, between: Between = None) -> int:
 
 
 def snappy_compress(plain: Packed) -> bytes:
-    from cramjam import snappy
-
     out = [_XERIAL_HEADER]
     for chunk in _slices(plain, _XERIAL_CHUNK_BYTES):
-        packed = bytes(snappy.compress_raw(chunk))
+        packed = bytes(_cramjam().snappy.compress_raw(chunk))
         out += (_BIG.pack(len(packed)), packed)
     return b"".join(out)
 
 
 def snappy_decompress(packed: Packed, max_bytes: int, between: Between = None) -> bytes:
     """Raises CorruptionError, UnfoldsTooFarError."""
-    from cramjam import DecompressionError, snappy
-
-    try:
-        size = sum([snappy.decompress_raw_len(chunk) for chunk in _snappy_chunks(packed, between)])
-    except DecompressionError as failure:
-        raise CorruptionError(f"snappy: {failure}") from failure
+    size = sum([_snappy_size(chunk) for chunk in _snappy_chunks(packed, between)])
     if size > max_bytes:
         raise UnfoldsTooFarError
     out = memoryview(bytearray(size))
@@ -126,16 +131,23 @@ def snappy_decompress(packed: Packed, max_bytes: int, between: Between = None) -
 
 def snappy_into(packed: Packed, out: memoryview, between: Between = None) -> int:
     """Decompress into `out` and return the size. Raises CorruptionError, UnfoldsTooFarError."""
-    from cramjam import DecompressionError, snappy
+    cramjam, size = _cramjam(), 0
+    for chunk in _snappy_chunks(packed, between):
+        try:
+            size += cramjam.snappy.decompress_raw_into(chunk, out[size:])
+        except cramjam.DecompressionError as failure:
+            if _snappy_size(chunk) > len(out) - size:
+                raise UnfoldsTooFarError from None
+            raise CorruptionError(f"snappy: {failure}") from failure
+    return size
 
-    size = 0
+
+def _snappy_size(chunk: Packed) -> int:
+    """A chunk starts with its decompressed length. The decompressor produces exactly that many bytes or fails."""
+    cramjam = _cramjam()
     try:
-        for chunk in _snappy_chunks(packed, between):
-            # A chunk starts with its decompressed length. The decompressor produces exactly that many bytes or fails.
-            if snappy.decompress_raw_len(chunk) > len(out) - size:
-                raise UnfoldsTooFarError
-            size += snappy.decompress_raw_into(chunk, out[size:])
-    except DecompressionError as failure:
+        size: int = cramjam.snappy.decompress_raw_len(chunk)
+    except cramjam.DecompressionError as failure:
         raise CorruptionError(f"snappy: {failure}") from failure
     return size
 
@@ -148,15 +160,14 @@ def _snappy_chunks(packed: Packed, between: Between) -> Iterator[Packed]:
     view = memoryview(packed)
     if end < at:
         raise CorruptionError(f"snappy: a header of {end} bytes")
-    count = 0
+    count, size = 0, _SNAPPY_SHORT_BYTES
     while at < end:
         count += 1
-        if between is not None and not count % SNAPPY_STRETCH_CHUNKS:
+        if between is not None and (size < _SNAPPY_SHORT_BYTES or not count % SNAPPY_STRETCH_CHUNKS):
             between()
-        try:
-            (size,) = unpack(">i", packed, at)
-        except error:
-            raise CorruptionError(f"snappy: {end - at} bytes where a chunk's length is expected") from None
+        if end - at < 4:
+            raise CorruptionError(f"snappy: {end - at} bytes where a chunk's length is expected")
+        (size,) = _BIG.unpack_from(packed, at)
         at += 4
         if not 0 < size <= end - at:
             raise CorruptionError(f"snappy: a chunk of {size} bytes where {end - at} are left")
@@ -165,11 +176,9 @@ def _snappy_chunks(packed: Packed, between: Between) -> Iterator[Packed]:
 
 
 def lz4_compress(plain: Packed) -> bytes:
-    from cramjam import lz4
-
     out = [_LZ4_HEADER]
     for block in _slices(plain, _LZ4_BLOCK_BYTES):
-        packed = bytes(lz4.compress_block(block, store_size=False))
+        packed = bytes(_cramjam().lz4.compress_block(block, store_size=False))
         if len(packed) < len(block):
             out += (_LITTLE.pack(len(packed)), packed)
         else:
@@ -178,30 +187,31 @@ def lz4_compress(plain: Packed) -> bytes:
     return b"".join(out)
 
 
-def is_one_lz4_frame(packed: Packed) -> bool:
+def is_one_lz4_frame(packed: Packed, between: Between = None) -> bool:
     """Whether `packed` is exactly one frame of independent blocks. The Java client can read nothing else."""
     at, end = len(_LZ4_HEADER), len(packed)
     if end < at or packed[:4] != _LZ4_HEADER[:4] or not (flags := packed[4]) & _LZ4_INDEPENDENT:
         return False
     at += 8 if flags & _LZ4_CONTENT_SIZE else 0
+    size = _LZ4_SHORT_BYTES
     while at + 4 <= end:
-        (size,) = _LITTLE.unpack_from(packed, at)
-        if not size:
+        (word,) = _LITTLE.unpack_from(packed, at)
+        if not word:
             return end == at + (8 if flags & _LZ4_CONTENT_CHECKSUM else 4)
-        at += (size & ~_LZ4_PLAIN) + (8 if flags & _LZ4_BLOCK_CHECKSUMS else 4)
+        if size < _LZ4_SHORT_BYTES and between is not None:
+            between()
+        size = word & ~_LZ4_PLAIN
+        at += size + (8 if flags & _LZ4_BLOCK_CHECKSUMS else 4)
     return False
 
 
 def zstd_compress(plain: Packed) -> bytes:
-    from cramjam import zstd
-
-    return bytes(zstd.compress(plain, level=_ZSTD_LEVEL))
+    return bytes(_cramjam().zstd.compress(plain, level=_ZSTD_LEVEL))
 
 
 def stream_into(name: str, packed: Packed, out: memoryview) -> int:
     """Decompress "lz4" or "zstd" into `out` and return the size. Raises CorruptionError, UnfoldsTooFarError."""
-    import cramjam
-
+    cramjam = _cramjam()
     try:
         size: int = getattr(cramjam, name).decompress_into(packed, out)
     except cramjam.DecompressionError as failure:

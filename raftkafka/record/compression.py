@@ -107,6 +107,23 @@ def decompress(
         raise too_large(records, max_bytes) from None
 
 
+def decompress_into(codec: int, packed: Packed, room: memoryview, between: Between = None) -> int:
+    """Decompress a record section into `room`, and return its size. With gzip and snappy, long work calls `between`.
+
+    Raises:
+        ApiError: UNSUPPORTED_COMPRESSION_TYPE.
+        CorruptionError: the compressed data is invalid or incomplete.
+        UnfoldsTooFarError: the records do not fit.
+    """
+    if codec == SNAPPY:
+        return snappy_into(packed, room, between)
+    if codec == GZIP:
+        return gzip_into(packed, room, between)
+    if codec not in _STREAM_NAMES:
+        raise _unsupported(codec)
+    return stream_into(_STREAM_NAMES[codec], packed, room)
+
+
 class WorkspaceFullError(Exception):
     """The work exceeds the allowance of a `Workspace`. It can be repeated in another one."""
 
@@ -116,14 +133,15 @@ class Workspace:
 
     One thread uses it at a time. `spent_bytes` counts the bytes that were read and written, and the owner resets it. A
     workspace that `grows` takes a temporary buffer for a larger batch. Any other raises WorkspaceFullError before
-    `spent_bytes` would exceed its size, and for a form of gzip or snappy that could take long whatever its size.
+    `spent_bytes` would exceed its size, and for a form of a codec that could take long whatever its size.
     """
 
-    __slots__ = ("_room", "grows", "spent_bytes")
+    __slots__ = ("_room", "between", "grows", "spent_bytes")
 
     def __init__(self, size_bytes: int = 1 << 20, *, grows: bool = True) -> None:
         self._room = lazy_buffer(size_bytes)
         self.grows = grows
+        self.between: Between = None if grows else give_up
         self.spent_bytes = 0
 
     @property
@@ -149,20 +167,12 @@ class Workspace:
     def _fill(self, codec: int, packed: Packed, room: memoryview) -> memoryview | None:
         size = len(room)  # a failed attempt may have filled all of it
         try:
-            size = self._filled(codec, packed, room)
+            size = decompress_into(codec, packed, room, self.between)
         except UnfoldsTooFarError:
             return None
         finally:
             self.spent_bytes += size
         return room[:size]
-
-    def _filled(self, codec: int, packed: Packed, room: memoryview) -> int:
-        between = None if self.grows else give_up
-        if codec == GZIP:
-            return gzip_into(packed, room, between)
-        if codec == SNAPPY:
-            return snappy_into(packed, room, between)
-        return stream_into(_STREAM_NAMES[codec], packed, room)
 
 
 def give_up() -> NoReturn:

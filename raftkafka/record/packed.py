@@ -9,68 +9,57 @@ from __future__ import annotations
 from typing import Final
 
 from raftkafka.compiled import load
-from raftkafka.model.errors import CorruptionError
-from raftkafka.record.codecs import GZIP_STRETCH_BYTES, UnfoldsTooFarError, gzip_into, stream_into
-from raftkafka.record.compression import WorkspaceFullError, give_up
-from raftkafka.record.header import GZIP, HEADER_BYTES, ZSTD
+from raftkafka.model.errors import ApiError, CorruptionError
+from raftkafka.record.codecs import Between, UnfoldsTooFarError, is_one_lz4_frame
+from raftkafka.record.compression import Workspace, WorkspaceFullError, decompress_into, give_up
+from raftkafka.record.header import HEADER_BYTES, LZ4
 from raftkafka.record.produced import Rules
 
 IS_COMPILED: Final = load("records._packed")
 if IS_COMPILED:
-    from raftkafka.compiled.records._packed import ordinary_size, unfold
+    from raftkafka.compiled.records._packed import ordinary_size
 else:
 
     def ordinary_size(*_: object) -> int:  # type: ignore[misc]
         return DECLINED
 
-    def unfold(*_: object) -> int:  # type: ignore[misc]
-        return DECLINED
 
-
-__all__ = ["DECLINED", "FULL", "IS_COMPILED", "ordinary_size", "unfold_by_library", "unfold_into", "unfolded_size"]
+__all__ = ["DECLINED", "FULL", "IS_COMPILED", "ordinary_size", "unfold_into", "unfolded_size"]
 
 FULL: Final = -1
 """The records do not fit into the room."""
 DECLINED: Final = -2
 
 _LARGEST_TIME_AT: Final = 35
-_BY_LIBRARY: Final = frozenset({GZIP, ZSTD})
-"""The compiled module decompresses the others itself: the library takes several times as long for a small batch."""
 
 
-def unfold_into(codec: int, packed: memoryview, room: memoryview) -> int:
-    """Decompress a record section without a copy, and return its size.
+def unfold_into(codec: int, packed: memoryview, room: memoryview, between: Between = give_up) -> int:
+    """As `decompress_into`, but it returns FULL or DECLINED in place of an error. The shortcut calls it from C.
 
-    After FULL or DECLINED, the caller asks `compression.decompress`, which otherwise gives the same bytes.
+    It also declines lz4 that a producer must not send. The caller then takes the general way, which names the errors.
     """
-    return unfold_by_library(codec, packed, room) if codec == ZSTD else unfold(codec, packed, room)
-
-
-def unfold_by_library(codec: int, packed: memoryview, room: memoryview) -> int:
-    """As `unfold_into`, for gzip and zstd. Only a thread may pass more than `GZIP_STRETCH_BYTES` of gzip."""
     try:
-        if codec == GZIP:
-            return gzip_into(packed, room, give_up if len(packed) <= GZIP_STRETCH_BYTES else None)
-        return stream_into("zstd", packed, room) if codec == ZSTD else DECLINED
+        if codec == LZ4 and not is_one_lz4_frame(packed, between):
+            return DECLINED
+        return decompress_into(codec, packed, room, between)
     except UnfoldsTooFarError:
         return FULL
-    except (CorruptionError, WorkspaceFullError):
+    except (ApiError, CorruptionError, WorkspaceFullError):
         return DECLINED
 
 
-def unfolded_size(batch: memoryview, codec: int, rules: Rules, now_ms: int, room: memoryview) -> int:
+def unfolded_size(batch: memoryview, codec: int, rules: Rules, now_ms: int, workspace: Workspace) -> int:
     """The size of the decompressed records if `batch` is one ordinary batch with base offset 0; else FULL or DECLINED.
 
-    `batch` has a whole header, with this `codec`, which is not 0. `room` is overwritten, and has at most `UNFOLDED_BYTES_MAX`.
+    `batch` has a whole header, with this `codec`, which is not 0. The workspace has at most `UNFOLDED_BYTES_MAX`.
     """
     if not IS_COMPILED or rules.is_schedule or (rules.repacks_by is not None and rules.repacks_by != codec):
         return DECLINED
-    unfolded = -1
-    if codec in _BY_LIBRARY:
-        if batch[_LARGEST_TIME_AT] & 0x80:
-            return DECLINED  # some clients always leave it out, and their batches should not be decompressed twice
-        if (unfolded := unfold_by_library(codec, batch[HEADER_BYTES:], room)) < 0:
-            return unfolded
+    if batch[_LARGEST_TIME_AT] & 0x80:
+        return DECLINED  # some clients always leave it out, and their batches should not be decompressed twice
+    room = workspace.room
+    if (unfolded := unfold_into(codec, batch[HEADER_BYTES:], room, workspace.between)) < 0:
+        return unfolded
     return ordinary_size(
         batch,
         room,

@@ -147,7 +147,7 @@ def _checked(  # noqa: PLR0917 - positional, because it is called for every batc
 
 
 def _unfolded(codec: int, packed: Buffer, rules: Rules, workspace: Workspace, unfolded: int) -> memoryview:
-    if codec == LZ4 and not is_one_lz4_frame(packed):
+    if codec == LZ4 and not is_one_lz4_frame(packed, workspace.between):
         raise UnusableBatchError(ErrorCode.CORRUPT_MESSAGE, "lz4: the records are not one frame of independent blocks")
     least = UNFOLDED_BYTES_MAX if rules.compacts or rules.repacks_by not in (None, codec) else UNFOLDED_KEPT_BYTES_MAX
     limit = max(least, min(UNFOLDED_PER_MESSAGE_BYTE * rules.message_max_bytes, UNFOLDED_BYTES_CAP))

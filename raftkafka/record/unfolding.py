@@ -6,17 +6,14 @@ clearing, joining or copying 64 MiB would hold the GIL, also in a thread.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from contextlib import suppress
-from functools import partial
 from typing import Final
 
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import pause
 from raftkafka.record.codecs import UnfoldsTooFarError, gzip_pieces
-from raftkafka.record.compression import UNFOLDED_BYTES_MAX, Workspace, decompress, lazy_buffer, too_large
+from raftkafka.record.compression import UNFOLDED_BYTES_MAX, decompress, decompress_into, lazy_buffer, too_large
 from raftkafka.record.header import GZIP, LZ4, NO_COMPRESSION, SNAPPY, ZSTD
-from raftkafka.record.packed import unfold_into
 
 LIGHT_PACKED_BYTES: Final = 16 << 10
 """Empty blocks and frames take time although they yield nothing."""
@@ -42,25 +39,18 @@ def light_section(codec: int, packed: memoryview) -> memoryview | None:
 
 
 def needs_thread(codec: int) -> bool:
-    """Whether `heavy_section` is one long call that releases the GIL. Otherwise it has yield points."""
+    """Whether `heavy_section` consists of long calls that release the GIL. Otherwise it has yield points."""
     return codec != GZIP
 
 
 def heavy_section(codec: int, packed: memoryview) -> memoryview:
     """The records of a batch that is not light. Raises as `decompress`. May pause."""
-    fill: Callable[[memoryview], int] = partial(_gzip_into, packed)
-    if codec != GZIP:
-        fill = partial(unfold_into, codec, packed)
     for room_bytes in _ROOMS:
         room = lazy_buffer(room_bytes)
         with suppress(UnfoldsTooFarError):
-            if (size := fill(room)) >= 0:
-                return _trimmed(room[:size])
-    if codec == GZIP:
-        raise too_large(packed, UNFOLDED_BYTES_MAX)
-    del room
-    # The libraries read the forms that the compiled code declines, and name the errors.
-    return _trimmed(Workspace(UNFOLDED_BYTES_MAX).decompress(codec, packed, max_bytes=UNFOLDED_BYTES_MAX))
+            size = _gzip_into(packed, room) if codec == GZIP else decompress_into(codec, packed, room)
+            return _trimmed(room[:size])
+    raise too_large(packed, UNFOLDED_BYTES_MAX)
 
 
 def _trimmed(section: memoryview) -> memoryview:

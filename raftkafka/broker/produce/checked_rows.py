@@ -80,8 +80,7 @@ class RowChecks(NamedTuple):
         flags = records[_FLAGS_AT] if self.is_compiled and len(records) > HEADER_BYTES else 0
         if not flags & COMPRESSION_MASK:
             return self._examined(row, rules, workspace)
-        room = workspace.room
-        size = unfolded_size(records, flags & COMPRESSION_MASK, rules, self.now_ms, room)
+        size = unfolded_size(records, flags & COMPRESSION_MASK, rules, self.now_ms, workspace)
         if size >= 0:
             workspace.spent_bytes += len(records) + size
             return CheckedPartition(
@@ -93,9 +92,10 @@ class RowChecks(NamedTuple):
             )
         if size == FULL and not workspace.grows:
             raise WorkspaceFullError
+        room_bytes = len(workspace.room)
         checked = self._examined(row, rules, workspace)
         if checked.verdict is not None:
-            workspace.spent_bytes += len(room)  # the first attempt may have filled it
+            workspace.spent_bytes += room_bytes  # the first attempt may have filled it
         return checked
 
     def _examined(self, row: ProducePartition, rules: Rules, workspace: Workspace) -> CheckedPartition:

@@ -10,7 +10,7 @@ _Hooks = tuple[
     Callable[[str | bytes], dict[int, tuple[AppendState, Any]] | None],  # a topic's partitions, if the client may write
     Callable[[str], bool],  # whether the client may continue the transaction with this id
     Callable[[str, tuple[int, int], tuple[Any]], bool],  # `Verifier.is_confirmed`
-    Callable[[int, memoryview, memoryview], int],  # `packed.unfold_by_library`
+    Callable[[int, memoryview, memoryview], int],  # `packed.unfold_into`
     memoryview,  # the room for all decompressed records of a frame
     type[StorageError],
 ]

@@ -9,7 +9,7 @@
 #include "_storing.h"
 
 #define ROW_COST (16 << 10) /* a row takes about as long as so many bytes */
-#define LIBRARY_TIMES 4     /* gzip and zstd take so many times as long as lz4 and snappy */
+#define SLOW_TIMES 4        /* gzip and zstd take so many times as long as lz4 and snappy */
 #define OPENING_ROWS_MAX 16 /* as verifying.AT_ONCE_MAX */
 
 enum { HOOK_WRITABLE, HOOK_MAY_CONTINUE, HOOK_MAY_OPEN, HOOK_UNFOLD, HOOK_ROOM, HOOK_STORAGE_ERROR, HOOKS };
@@ -136,7 +136,7 @@ static int admits_rows(const Frame *frame)
 static int64_t check_row(Frame *frame, const Row *row, const Py_buffer *room)
 {
     int codec = row->batch.start[ATTRIBUTES_AT] & CODEC_MASK;
-    int times = codec == 0 || codec == CODEC_LZ4 || codec == CODEC_SNAPPY ? 1 : LIBRARY_TIMES;
+    int times = codec == 0 || codec == CODEC_LZ4 || codec == CODEC_SNAPPY ? 1 : SLOW_TIMES;
     Py_ssize_t left = Py_MAX(0, room->len - frame->unfolded_bytes) / times;
     int64_t unfolded = -1;
 
@@ -144,7 +144,7 @@ static int64_t check_row(Frame *frame, const Row *row, const Py_buffer *room)
      * largest timestamp, and their batches should not be decompressed twice. */
     if (codec && (row->batch.size >= left / Py_MAX(2, times) || big_endian_64(row->batch.start + 35) < 0))
         return UNFOLD_DECLINED;
-    if (times > 1) {
+    if (codec) {
         PyObject *size = PyObject_CallFunction(
             frame->hooks[HOOK_UNFOLD], "iNN", codec,
             view_of(frame, (Span){row->batch.start + HEADER_BYTES, row->batch.size - HEADER_BYTES}),
@@ -155,10 +155,9 @@ static int64_t check_row(Frame *frame, const Row *row, const Py_buffer *room)
         if (unfolded < 0)
             return unfolded;
     }
-    unfolded = check_records(row->state, row->batch.start, row->batch.size, frame->now_ms, room->buf, left, unfolded);
-    /* The library's input counts too, because it can be long and yield nothing. */
+    /* The input of gzip and zstd counts too, because it can be long and yield nothing. */
     frame->unfolded_bytes += (Py_MAX(unfolded, 0) + (times > 1 ? row->batch.size : 0)) * times;
-    return unfolded;
+    return check_records(row->state, row->batch.start, row->batch.size, frame->now_ms, room->buf, left, unfolded);
 }
 
 static int check_rows(Frame *frame)

@@ -1,4 +1,4 @@
-/* The compiled half of packed.py. It only converts arguments: _packed.h and _unfold.h read the bytes. */
+/* The compiled half of packed.py. It only converts arguments: _packed.h reads the bytes. */
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
@@ -43,31 +43,8 @@ static PyObject *ordinary_size(PyObject *module, PyObject *const *arguments, Py_
     return PyLong_FromSsize_t(size);
 }
 
-PyDoc_STRVAR(unfold_doc, "unfold(codec, packed, room) -> int");
-
-static PyObject *unfold(PyObject *module, PyObject *arguments)
-{
-    Py_buffer packed, room;
-    PyThreadState *unlocked;
-    ptrdiff_t size;
-    int codec;
-
-    (void)module;
-    if (!PyArg_ParseTuple(arguments, "iy*w*", &codec, &packed, &room))
-        return NULL;
-    unlocked = packed.len >= UNLOCKED_FROM_BYTES ? PyEval_SaveThread() : NULL;
-    size = unfold_section(codec, packed.buf, (const uint8_t *)packed.buf + packed.len, room.buf,
-                          (uint8_t *)room.buf + room.len);
-    if (unlocked != NULL)
-        PyEval_RestoreThread(unlocked);
-    PyBuffer_Release(&room);
-    PyBuffer_Release(&packed);
-    return PyLong_FromSsize_t(size);
-}
-
 static PyMethodDef functions[] = {
     {"ordinary_size", (PyCFunction)(void (*)(void))ordinary_size, METH_FASTCALL, ordinary_size_doc},
-    {"unfold", unfold, METH_VARARGS, unfold_doc},
     {NULL, NULL, 0, NULL},
 };
 

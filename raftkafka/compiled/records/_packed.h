@@ -9,7 +9,9 @@
 
 #include "_crc32c.h"
 #include "_scan.h"
-#include "_unfold.h"
+
+enum { CODEC_SNAPPY = 2, CODEC_LZ4 = 3, CODEC_MASK = 7 };
+enum { UNFOLD_FULL = -1, UNFOLD_DECLINED = -2 }; /* FULL and DECLINED of packed.py */
 
 /* The rules of a topic for produced batches, and the broker's time. */
 typedef struct {
@@ -50,10 +52,9 @@ static inline int has_valid_checksum(const uint8_t *batch, int64_t size, const i
 
 /*
  * If the bytes are one ordinary batch with base offset 0, returns the bytes that its records take in `room`, which is 0
- * without compression. Otherwise returns UNFOLD_FULL or UNFOLD_DECLINED. If `unfolded` is negative, lz4 and snappy are
- * decompressed into `room`. Otherwise the caller has put that many decompressed bytes there.
+ * without compression. Otherwise returns UNFOLD_DECLINED. The caller has decompressed `unfolded` bytes into `room`.
  */
-static inline ptrdiff_t check_ordinary(const uint8_t *batch, ptrdiff_t size, uint8_t *room, ptrdiff_t room_size,
+static inline ptrdiff_t check_ordinary(const uint8_t *batch, ptrdiff_t size, const uint8_t *room, ptrdiff_t room_size,
                                        ptrdiff_t unfolded, const Limits *limits)
 {
     int64_t fields[HEADER_FIELDS];
@@ -64,12 +65,7 @@ static inline ptrdiff_t check_ordinary(const uint8_t *batch, ptrdiff_t size, uin
         return UNFOLD_DECLINED;
     if (!(fields[ATTRIBUTES] & CODEC_MASK))
         return has_sound_records(batch + HEADER_BYTES, batch + size, fields, limits) ? 0 : UNFOLD_DECLINED;
-    if (unfolded < 0)
-        unfolded = unfold_section((int)fields[ATTRIBUTES] & CODEC_MASK, batch + HEADER_BYTES, batch + size, room,
-                                  room + room_size);
-    if (unfolded < 0)
-        return unfolded;
-    return has_sound_records(room, room + unfolded, fields, limits) ? unfolded : UNFOLD_DECLINED;
+    return unfolded >= 0 && has_sound_records(room, room + unfolded, fields, limits) ? unfolded : UNFOLD_DECLINED;
 }
 
 #endif

@@ -181,7 +181,7 @@ def _unfold(
             # The checksum is valid, so records that are too large or malformed were sent that way.
             try:
                 free = room[size : size + min(max_bytes, ROOM_AHEAD_BYTES)]
-                filled = unfold_into(header.compression, content[HEADER_BYTES:], free)
+                filled = unfold_into(header.compression, content[HEADER_BYTES:], free, pause)
                 section = (
                     free[:filled] if filled >= 0 else section_of(content, header, max_bytes=max_bytes, between=pause)
                 )

@@ -39,7 +39,7 @@ CORE: Final = (
 _NEEDED: Final = re.compile(r"pytest|hypothesis|setuptools|kafka-python")
 """Clients with compiled code are left out: their wheels for a new interpreter appear late."""
 _REFERENCE_CODEC: Final = ("--no-binary", "lz4", "lz4")
-"""test_packed.py compares the compiled module with it. It has no wheel for new interpreters, but needs only a compiler."""
+"""The tests of `record` write lz4 frames with it. It has no wheel for new interpreters, but needs only a compiler."""
 
 
 def main() -> int:

@@ -335,3 +335,18 @@ async def test_compressed_bytes_that_yield_nothing_count_against_the_work_of_a_f
         for count, dispatched in ((1, 0), (4, 1)):
             await client.send(frame([(at, padded(each)) for at, each in plain(*range(count))]))
             assert client.dispatched == dispatched
+
+
+@pytest.mark.parametrize("codec", [1, 2, 3, 4], ids=["gzip", "snappy", "lz4", "zstd"])
+async def test_a_compressed_batch_needs_the_dispatch_only_if_it_is_damaged(codec):
+    async with running(1) as node:
+        client = await Client.connect(node)
+        [(_, batch)] = plain(0, value=b"v" * 100_000)
+        await client.send(frame([(0, compressed(batch, codec))]))
+        assert (client.rows(), client.dispatched) == ([[(ErrorCode.NONE, 2)]], 0)
+        # The buffer still holds the sound records of the first batch.
+        cut = compressed(batch, codec)[:-5]
+        cut[8:12] = (len(cut) - 12).to_bytes(4)
+        set_attributes(cut, 0, codec)
+        await client.send(frame([(0, cut)]))
+        assert (client.rows(), client.dispatched) == ([[(ErrorCode.UNKNOWN_SERVER_ERROR, -1)]], 1)

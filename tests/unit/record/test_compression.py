@@ -3,6 +3,7 @@
 import struct
 import tracemalloc
 
+import lz4.frame
 import pytest
 from crc32c import crc32c
 from hypothesis import given, settings
@@ -13,6 +14,7 @@ from raftkafka.record import compression as codecs
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import GZIP, HEADER_BYTES, LZ4, SNAPPY, ZSTD, read_header
 from raftkafka.record.iterate import decode_records, decode_values
+from raftkafka.record.unfolding import heavy_section
 from tests.support.example_counts import examples
 from tests.support.paths import GOLDEN
 
@@ -78,6 +80,16 @@ def test_lz4_blocks_are_independent() -> None:
     packed = bytes(codecs.compress(LZ4, noise))
     assert len(packed) == 7 + len(noise) + 2 * 4 + 4
     assert codecs.decompress(LZ4, packed) == noise
+
+
+@pytest.mark.parametrize("frames", [1, 2])
+@pytest.mark.parametrize("option", ["block_linked", "block_checksum", "content_checksum", "store_size"])
+def test_every_form_of_a_stored_lz4_section_is_read(option: str, frames: int) -> None:
+    """A log may hold forms that a producer must not send."""
+    plain = b"some words, and some words, and some more words" * 3_000
+    packed = lz4.frame.compress(plain, **{"block_linked": False, "store_size": False, option: True}) * frames
+    assert codecs.decompress(LZ4, packed) == plain * frames
+    assert heavy_section(LZ4, memoryview(packed)) == plain * frames
 
 
 @pytest.mark.parametrize("codec", ALL)

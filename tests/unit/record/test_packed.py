@@ -1,4 +1,4 @@
-"""The compiled check of compressed batches accepts only what the libraries and `check_produced` accept."""
+"""The compiled check of compressed batches accepts only what `check_produced` accepts."""
 
 from random import Random
 
@@ -10,9 +10,9 @@ from hypothesis import strategies as st
 
 from raftkafka.model.errors import ApiError
 from raftkafka.record import codecs, packed
-from raftkafka.record.compression import decompress
+from raftkafka.record.compression import Workspace, decompress
 from raftkafka.record.header import LZ4, SNAPPY
-from raftkafka.record.packed import DECLINED, FULL, unfolded_size
+from raftkafka.record.packed import DECLINED, FULL, unfold_into, unfolded_size
 from raftkafka.record.produced import check_produced
 from raftkafka.settings.values import LogSettings
 from raftkafka.storage.config import LogConfig, log_config
@@ -20,8 +20,6 @@ from tests.support.example_counts import examples
 from tests.support.protocol.odd_batches import PACK, batch, kinds, record
 
 pytestmark = pytest.mark.skipif(not packed.IS_COMPILED, reason="the module is not compiled")
-if packed.IS_COMPILED:
-    from raftkafka.compiled.records._packed import unfold
 
 NOW = 1_700_000_000_000
 CODECS = [each for each in PACK if each]
@@ -61,7 +59,7 @@ writers = st.one_of(
 
 def unfolded(codec, section, room_bytes):
     memory = memoryview(bytearray(room_bytes) + GUARD)
-    size = unfold(codec, section, memory[:room_bytes])
+    size = unfold_into(codec, memoryview(section), memory[:room_bytes])
     assert memory[room_bytes:] == GUARD
     return size if size < 0 else bytes(memory[:size])
 
@@ -78,7 +76,7 @@ def test_what_a_library_writes_is_read_if_it_fits(plain, writer, spare):
 @settings(max_examples=examples(1_000), deadline=None)
 @given(contents(repeats=(1, 2, 5, 30)), writers, st.integers(0, 1 << 32))
 @pytest.mark.long
-def test_damaged_bytes_are_read_only_as_the_library_reads_them(plain, writer, seed):
+def test_damaged_bytes_are_read_only_as_the_general_way_reads_them(plain, writer, seed):
     codec, write = writer
     chance, whole = Random(seed), write(plain)
     for _ in range(30):
@@ -90,7 +88,7 @@ def test_damaged_bytes_are_read_only_as_the_library_reads_them(plain, writer, se
 
 
 def size_of(content, codec, config=None, room_bytes=1 << 20):
-    return unfolded_size(memoryview(content), codec, config or LogConfig(), NOW, memoryview(bytearray(room_bytes)))
+    return unfolded_size(memoryview(content), codec, config or LogConfig(), NOW, Workspace(room_bytes))
 
 
 def is_stored_unchanged(content, config):

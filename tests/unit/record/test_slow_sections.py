@@ -14,7 +14,9 @@ from raftkafka.model.slices import PAUSE
 from raftkafka.record.codecs import GZIP_STRETCH_BYTES, SNAPPY_STRETCH_CHUNKS
 from raftkafka.record.compression import Workspace, WorkspaceFullError, compress, decompress
 from raftkafka.record.excerpts import IndexedBatch
-from raftkafka.record.packed import DECLINED, FULL, unfold_by_library
+from raftkafka.record.packed import DECLINED, FULL, unfold_into
+from raftkafka.record.produced import check_produced
+from raftkafka.storage.config import LogConfig
 from raftkafka.storage.read.lookup import LIGHT_ZSTD_BYTES, HeavySearchError, search_batch
 from tests.support.protocol.odd_batches import GZIP, LZ4, PACK, SNAPPY, ZSTD, batch, record
 
@@ -32,6 +34,13 @@ def after_empty_blocks(size_bytes):
 
 def before_empty_chunks(count):
     return bytes(compress(SNAPPY, PLAIN)) + b"\0\0\0\1\0" * count
+
+
+def after_short_blocks(count):
+    """Each of these lz4 blocks stores one byte."""
+    blocks = b"".join([b"\1\0\0\x80" + PLAIN[at : at + 1] for at in range(count)])
+    packed = bytes(compress(LZ4, PLAIN[count:]))
+    return packed[:7] + blocks + packed[7:]
 
 
 LONG = {
@@ -56,8 +65,8 @@ def on_loop(codec, packed):
 def test_a_produced_gzip_member_is_checked_with_zlib():
     packed, room = memoryview(after_empty_blocks(60_000)), memoryview(bytearray(len(PLAIN)))
     assert on_loop(GZIP, packed) == PLAIN
-    assert (unfold_by_library(GZIP, packed, room), room) == (len(PLAIN), PLAIN)
-    assert unfold_by_library(GZIP, packed, room[1:]) == FULL
+    assert (unfold_into(GZIP, packed, room), room) == (len(PLAIN), PLAIN)
+    assert unfold_into(GZIP, packed, room[1:]) == FULL
 
 
 def test_no_batch_on_the_loop_is_too_large_for_zlib():
@@ -77,7 +86,7 @@ def test_no_batch_on_the_loop_is_too_large_for_zlib():
     ids=["two members", "a byte more", "a byte less", "a wrong trailer"],
 )
 def test_the_loop_refuses_a_bad_gzip_member_and_leaves_a_second_one_to_a_thread(packed, error):
-    assert unfold_by_library(GZIP, memoryview(packed), memoryview(bytearray(100))) == DECLINED
+    assert unfold_into(GZIP, memoryview(packed), memoryview(bytearray(100))) == DECLINED
     with pytest.raises(error):
         on_loop(GZIP, packed)
 
@@ -89,6 +98,26 @@ def test_a_thread_accepts_what_the_loop_gives_up(codec, packed):
     with pytest.raises(WorkspaceFullError):
         on_loop(codec, packed)
     assert Workspace().decompress(codec, packed, max_bytes=1 << 20) == PLAIN
+
+
+@pytest.mark.parametrize(
+    ("codec", "packed"), [(LZ4, after_short_blocks(1)), (SNAPPY, before_empty_chunks(1))], ids=["lz4", "snappy"]
+)
+def test_only_a_thread_checks_a_batch_with_a_short_piece_before_its_last(codec, packed):
+    """A frame can have hundreds of batches, and each piece costs a step in Python."""
+    room = memoryview(bytearray(100))
+    assert unfold_into(codec, memoryview(packed), room) == DECLINED
+    assert room[: unfold_into(codec, memoryview(packed), room, None)] == PLAIN
+    content = memoryview(bytearray(batch(PLAIN, first_ms=5, codec=codec, packed=packed)))
+    with pytest.raises(WorkspaceFullError):
+        check_produced(content, LogConfig(), 5, Workspace(grows=False))
+    assert check_produced(content, LogConfig(), 5, Workspace())[0] is content
+
+
+@pytest.mark.parametrize("codec", [SNAPPY, LZ4])
+def test_the_shortest_pieces_that_clients_write_stay_on_the_loop(codec):
+    room = memoryview(bytearray(1 << 20))
+    assert unfold_into(codec, memoryview(compress(codec, bytes(len(room) - 1))), room) == len(room) - 1
 
 
 @pytest.mark.usefixtures("without_cramjams_gzip")
