@@ -56,8 +56,8 @@ def load(name: str) -> Profile:
     path = _existing(name)
     try:
         stored = json.loads(read_bounded(path, SECRETS))
-    except (ValueError, RecursionError):
-        stored = None
+    except (ValueError, RecursionError) as error:
+        raise ConfigurationError(f"{path} is not a profile ({error}): delete it, and create it again") from None
     match stored:
         case {"bootstrap_server": str() | None as servers, "command_config": str() | None as file}:
             return Profile(name=name, bootstrap_server=servers, command_config=file)

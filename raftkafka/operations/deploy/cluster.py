@@ -60,7 +60,9 @@ def decode(content: bytes, source: str) -> Cluster:
     """Raises ConfigurationError."""
     try:
         found = json.loads(content)
-        if found.pop("format") not in (1, FORMAT):
+        if type(number := found.pop("format")) is not int:
+            raise TypeError("the format must be a whole number")
+        if number not in (1, FORMAT):
             raise ConfigurationError(f"{source} was written by a newer release: use its rk")
         _check_keys(found, Cluster)
         nodes, leaving = tuple(map(_node, found["nodes"])), tuple(map(_node, found.get("leaving", ())))

@@ -10,7 +10,8 @@ import pytest
 
 from raftkafka.cli import admin
 from raftkafka.cli.commands import root
-from raftkafka.model.errors import RaftKafkaError
+from raftkafka.model.errors import ConfigurationError, RaftKafkaError
+from raftkafka.operations import profiles
 from tests.support.command_lines.command_tree import commands
 from tests.support.rk_in_process import rk_in_process
 
@@ -114,6 +115,12 @@ def test_a_profile_follows_its_file_from_any_directory_unless_it_has_servers(rea
     rk("topic list --profile prod")
     rk("topic list --profile fixed")
     assert reached == [("moved:1", "new"), ("fixed:1", "new")]
+
+
+def test_a_profile_with_a_typo_is_refused_with_its_line(stored):
+    stored.write_text("{\n,}")
+    with pytest.raises(ConfigurationError, match=r"is not a profile .*line 2"):
+        profiles.load(stored.stem)
 
 
 @pytest.mark.parametrize(

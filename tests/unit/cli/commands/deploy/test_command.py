@@ -291,7 +291,10 @@ def test_a_description_of_the_first_format_is_read(out):
     assert files(out) == before
 
 
-@pytest.mark.parametrize(("edit", "said"), [({"setings": {}}, "unknown key 'setings'"), ({"format": 3}, "newer")])
+@pytest.mark.parametrize(
+    ("edit", "said"),
+    [({"setings": {}}, "unknown key 'setings'"), ({"format": 3}, "newer"), ({"format": "2"}, "whole number")],
+)
 def test_a_mistake_in_the_description_is_named(out, refused, edit, said):
     (out / "cluster.json").write_text(json.dumps(described(out) | edit))
     assert said in refused(out)
