@@ -12,7 +12,7 @@ from typing import Final
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.text_files import text_of
-from raftkafka.settings.files.properties import check_kind, natural_lines, parse
+from raftkafka.settings.files.properties import COMMENTS, check_kind, natural_lines, parse
 from raftkafka.settings.files.surroundings import Surroundings
 from raftkafka.settings.providers import PROVIDERS, Providers, has_placeholder, is_provider_key
 
@@ -42,7 +42,7 @@ class Placed(str):
 def properties_in(content: bytes, *, source: str, warn: Warn) -> dict[str, str]:
     """The properties of a file; of a repeated key, the last one counts. Raises ConfigurationError."""
     try:
-        check_kind(text := text_of(content))
+        check_kind(text := text_of(content, comments=COMMENTS))
     except ValueError as error:
         raise ConfigurationError(f"{source}: the file {error}") from error
     lines = natural_lines(text)
@@ -55,6 +55,8 @@ def properties_in(content: bytes, *, source: str, warn: Warn) -> dict[str, str]:
         found.pop(each.key, None)
         found[each.key] = value = Placed(each.value)
         value.place = f"{source}:{each.line}"
+        if len(value) > 1 and value[0] == value[-1] == '"':
+            warn(f"{value.place}: the quotation marks are part of the value")
     return found
 
 

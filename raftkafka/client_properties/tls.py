@@ -14,7 +14,8 @@ from raftkafka._input_files import LISTS, bounded_path
 from raftkafka.client.connection.stores import anchors_of, keys_of
 from raftkafka.client.connection.tls import client_context, client_context_of, in_use, issued_by, trust
 from raftkafka.client_properties.reading import ClientProperties
-from raftkafka.model.text_files import text_of
+from raftkafka.model.errors import CorruptionError
+from raftkafka.security.pem import blocks
 from raftkafka.settings.tls import KEYS, StoreSettings, TlsSettings, tls_of
 
 if TYPE_CHECKING:
@@ -143,11 +144,14 @@ def _keystore(properties: ClientProperties, password: str | None) -> StoreSettin
 
 def _text(properties: ClientProperties, key: str, path: str) -> str:
     try:
-        return text_of(properties.surroundings.read(path))
+        text = b"".join([each.text for each in blocks(properties.surroundings.read(path))]).decode()
     except OSError as error:
         raise properties.error(key, f"{path} cannot be read: {error.strerror}") from error
-    except ValueError as error:
-        raise properties.error(key, f"{path} is not a PEM file") from error
+    except CorruptionError as error:
+        raise properties.error(key, f"{path} {error}") from error
+    if not text:
+        raise properties.error(key, f"{path} is not a PEM file")
+    return text
 
 
 def _check_revocations(properties: ClientProperties, context: ssl.SSLContext, path: str) -> None:

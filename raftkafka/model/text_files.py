@@ -1,92 +1,90 @@
-"""Decodes and encodes text files in the encodings that common editors use.
+"""Turns the bytes of a user's file into text. Layer 0.
 
-Layer 0. A byte-order mark names the encoding. Without one, null characters tell UTF-16 from UTF-8. Bytes that are not
-UTF-8 become lone surrogates, as with Python's `surrogateescape`: the caller refuses them, or reads them as ISO 8859-1,
-the encoding of Java's properties files. Invariant: `TextFile.encoded` gives back the bytes that were read.
+`UnicodeDammit` follows a byte-order mark, or else takes UTF-8, or else ISO 8859-1, the encoding of Java's properties
+files. The last never fails, so the library consults no declaration and no optional detector. It also fits bytes that were
+meant otherwise, so the result is checked. Each ValueError ends the sentence "the file ...".
 """
 
 from __future__ import annotations
 
-import codecs
 import re
+from itertools import pairwise
 from typing import Final
 
 from raftkafka.model.frozen import frozen
 
-_FOREIGN: Final = re.compile("[\udc80-\udcff]")
-_LATIN_1: Final = {0xDC00 + byte: byte for byte in range(0x80, 0x100)}
-_MARKS: Final = (
-    (codecs.BOM_UTF8, "utf-8"),
-    # Checked before UTF-16, whose byte-order mark is a prefix of this one.
-    (codecs.BOM_UTF32_LE, "utf-32-le"),
-    (codecs.BOM_UTF32_BE, "utf-32-be"),
-    (codecs.BOM_UTF16_LE, "utf-16-le"),
-    (codecs.BOM_UTF16_BE, "utf-16-be"),
-)
-_SAMPLE_BYTES: Final = 4_096
+_MISREAD_UTF_8: Final = re.compile("[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}")
+_MISREAD: Final = re.compile(f"{_MISREAD_UTF_8.pattern}|[\x80-\x9f]")
+"""What ISO 8859-1 makes of UTF-8, and of the euro sign, dashes and quotation marks of Windows-1252."""
+_EMPTY: Final = (b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff")
+"""What editors save for no text. The library misreads it, or logs a warning."""
+_LINE_END: Final = re.compile(r"\r\n?|\n")
 
 
 @frozen
 class TextFile:
-    """A decoded text file. `text` is without the byte-order mark; `encoding` is Python's name."""
+    """A decoded file. `text` is without the byte-order mark; `encoding` is Python's name."""
 
     text: str
     encoding: str = "utf-8"
     mark: bytes = b""
 
-    def encoded(self, text: str) -> bytes:
-        """Encode `text` in this file's encoding. Raises UnicodeEncodeError for a character that the encoding lacks."""
-        return self.mark + text.encode(self.encoding, "surrogateescape" if self.encoding == "utf-8" else "strict")
+    def is_guessed(self, part: str) -> bool:
+        """True if this part of the text depends on the guess of ISO 8859-1."""
+        return self.encoding == "latin-1" and not part.isascii()
+
+    def first_foreign_line(self) -> int | None:
+        """The number, from 1, of the first line with bytes that are not UTF-8."""
+        lines = _LINE_END.split(_MISREAD_UTF_8.sub("?", self.text)) if self.is_guessed(self.text) else ()
+        return next((number for number, line in enumerate(lines, 1) if not line.isascii()), 1 if lines else None)
+
+    def password(self) -> str:
+        """The first line. Raises ValueError if it is guessed, because a client would send other bytes."""
+        if self.is_guessed(line := _LINE_END.split(self.text, maxsplit=1)[0]):
+            raise ValueError("is not in UTF-8: save the password in that encoding")
+        return line
+
+    def checked(self, comments: tuple[str, ...]) -> str:
+        """The text. Raises ValueError for a misread line, unless it begins as one of `comments`."""
+        lines = _LINE_END.split(self.text) if self.is_guessed(self.text) else ()
+        for number, (before, line) in enumerate(pairwise(["", *lines]), 1):
+            is_comment = line.lstrip().startswith(comments) and not before.endswith("\\")
+            if _MISREAD.search(line) and not is_comment:
+                foreign = self.first_foreign_line()
+                raise ValueError(
+                    f"is not UTF-8 in line {foreign}, and not ISO 8859-1 in line {number}: save it as UTF-8"
+                )
+        return self.text
 
 
 def decode(content: bytes) -> TextFile:
-    """Raises:
-    ValueError: these bytes are not text; the message ends the sentence "the file ...".
-    """
-    for mark, encoding in _MARKS:
-        if content.startswith(mark):
-            rest = content[len(mark) :]
-            text = rest.decode(encoding, "surrogateescape") if encoding == "utf-8" else _decoded(rest, encoding)
-            return TextFile(text=text, encoding=encoding, mark=mark)
-    if b"\0" in content:
-        encoding = _utf_16(content[:_SAMPLE_BYTES])
-        return TextFile(text=_decoded(content, encoding), encoding=encoding)
-    return TextFile(text=content.decode("utf-8", "surrogateescape"))
-
-
-def text_of(content: bytes) -> str:
-    """The text of a file that Java would read. Bytes that are not UTF-8 are ISO 8859-1. Raises as `decode` does."""
-    return as_latin_1(decode(content).text)
-
-
-def has_foreign_bytes(text: str) -> bool:
-    """True for text with bytes that are not UTF-8."""
-    return _FOREIGN.search(text) is not None
-
-
-def first_foreign_line(text: str) -> int | None:
-    """The number, from 1, of the first line with bytes that are not UTF-8."""
-    found = _FOREIGN.search(text)
-    return None if found is None else text.count("\n", 0, found.start()) + 1
-
-
-def as_latin_1(text: str) -> str:
-    """The text with its non-UTF-8 bytes decoded as ISO 8859-1."""
-    return text.translate(_LATIN_1) if has_foreign_bytes(text) else text
-
-
-def _decoded(content: bytes, encoding: str) -> str:
-    try:
-        return content.decode(encoding)
-    except UnicodeDecodeError as error:
+    """Raises ValueError if the bytes are no text. The caller checks the parts that are guessed."""
+    wide = wide_encoding(content)
+    if b"\0" in content and not wide:
         raise ValueError(
-            f"is damaged: it begins as {encoding.upper()} text, but {error.reason} at byte {error.start}"
-        ) from error
+            "is no text file, or UTF-16 without a byte-order mark: it has null characters; save it as UTF-8"
+        )
+    if content.isascii() or content in _EMPTY:  # Most nodes and commands are spared the import.
+        return TextFile(text=content.decode("ascii", "ignore"))
+    from bs4 import UnicodeDammit
+
+    found = UnicodeDammit(content, user_encodings=["utf-8", "latin-1"])
+    if wide and found.original_encoding in ("utf-8", "latin-1"):
+        raise ValueError(f"is damaged: it begins as {wide} text, but does not continue so")
+    mark = content.removesuffix(found.detector.markup)
+    return TextFile(text=found.unicode_markup or "", encoding=found.original_encoding or "utf-8", mark=mark)
 
 
-def _utf_16(sample: bytes) -> str:
-    """Keys and numbers use characters below U+0100, so every second byte is null in UTF-16."""
-    first, second = sample[::2].count(0), sample[1::2].count(0)
-    if max(first, second) <= 2 * min(first, second) or max(first, second) * 4 < len(sample) // 2:
-        raise ValueError("is no text file: it contains null characters")
-    return "utf-16-be" if first > second else "utf-16-le"
+def text_of(content: bytes, *, comments: tuple[str, ...] = ()) -> str:
+    """The checked text of a file that Java would read. Raises ValueError."""
+    return decode(content).checked(comments)
+
+
+def wide_encoding(start: bytes) -> str | None:
+    """The name UTF-16 or UTF-32, if the first bytes of an input have its mark."""
+    if b"\xff" not in start[:4]:  # Each such mark has this byte, and UTF-8 never does.
+        return None
+    from bs4.dammit import EncodingDetector
+
+    _, encoding = EncodingDetector.strip_byte_order_mark(start[:4].ljust(4))
+    return encoding[:6].upper() if encoding and encoding != "utf-8" else None

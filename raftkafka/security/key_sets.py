@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, rsa
 from jwt.utils import base64url_decode, base64url_encode
 
 from raftkafka.model.frozen import frozen
+from raftkafka.model.text_files import decode
 
 RSA_BITS_MIN: Final = 2_048
 """RFC 7518, section 3.3."""
@@ -59,7 +60,7 @@ def read_key_set(content: bytes) -> tuple[IssuerKey, ...]:
     Raises ValueError if `content` is no key set.
     """
     try:
-        document = json.loads(content.decode(json.detect_encoding(content), "replace"))
+        document = json.loads(decode(content).text)
     except RecursionError:
         raise ValueError("the JSON is nested too deeply") from None
     if not isinstance(document, dict) or not isinstance(document.get("keys"), list):

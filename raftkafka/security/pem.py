@@ -17,8 +17,8 @@ from raftkafka.model.frozen import frozen
 
 _COMMENT: Final = re.compile(rb"^(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)?[ \t]*(?:#|;|//[ \t-]).*", re.MULTILINE)
 _LINE_END: Final = re.compile(rb"\r\n?")
-_DASH: Final = re.compile(rb"\xe2\x80[\x90-\x95]|[\x96\x97]")
-"""What word processors make of hyphens, in UTF-8 and in Windows-1252."""
+_DASH: Final = re.compile(rb"\xe2\x80[\x90-\x95]|[\x96\x97\x10-\x15]")
+"""What word processors make of hyphens: in UTF-8, in Windows-1252, and beside a space in UTF-16."""
 _SPACE: Final = re.compile(rb"\\+[nrt]|\\+(?=\s)|\xc2?\xa0|\xe2\x80\x8b|\xef\xbb\xbf")
 """Line ends as JSON and shells escape them, and invisible characters from web pages."""
 _BOUNDARY: Final = re.compile(
@@ -53,7 +53,7 @@ class Block:
 
 def blocks(content: bytes) -> Iterator[Block]:
     """The certificates and private keys. Other blocks, such as EC PARAMETERS, are skipped. Raises CorruptionError."""
-    # PEM is ASCII, so dropping null bytes decodes UTF-16 and UTF-32, even where PowerShell appended them to ASCII.
+    # PEM is ASCII, and is never decoded: the files that were joined into a chain may each have another encoding.
     text = _COMMENT.sub(b"", _LINE_END.sub(b"\n", content.replace(b"\0", b"")))
     text = _SPACE.sub(b" ", _DASH.sub(b"-", text))
     boundaries = _BOUNDARY.finditer(text)

@@ -13,7 +13,7 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from raftkafka.model.text_files import text_of
-from raftkafka.settings.files.properties import scan
+from raftkafka.settings.files.properties import COMMENTS, scan
 from raftkafka.settings.files.surroundings import Surroundings, UnavailableError
 from raftkafka.settings.parsers import split_list
 
@@ -123,7 +123,7 @@ class Providers:
             raise UnavailableError(f"{path}: {error.strerror}") from None
 
     def _property(self, path: str, key: str) -> str:
-        properties, malformed = scan(self._text(path))
+        properties, malformed = scan(self._text(path, COMMENTS))
         if malformed:
             raise ValueError(f"{path}:{malformed[0].line} is not in the syntax of Java properties")
         values = {each.key: each.value for each in properties}
@@ -131,9 +131,9 @@ class Providers:
             raise UnavailableError(f"{path} does not have this key")
         return values[key]
 
-    def _text(self, path: str) -> str:
+    def _text(self, path: str, comments: tuple[str, ...] = ()) -> str:
         try:
-            return text_of(self._surroundings.read(path))
+            return text_of(self._surroundings.read(path), comments=comments)
         except OSError as error:
             raise UnavailableError(f"{path}: {error.strerror}") from None
         except ValueError as error:

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from raftkafka._input_files import SETTINGS, read_bounded
+from raftkafka._input_files import SETTINGS
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.operations.variables import translation
 from raftkafka.operations.variables.translation import (
@@ -29,6 +29,7 @@ from raftkafka.settings.security.key_forms import PREFIX
 from raftkafka.testing.container_files import ContainerFiles
 from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.properties import OWN_KEYS, REGISTRY_LISTENER
+from raftkafka.text_formats.json_file import read_text
 
 _OWN_PREFIX: Final = f"{PREFIX}plaintext."
 
@@ -128,7 +129,7 @@ def topics_of(environment: Mapping[str, object]) -> list[tuple[str, int, dict[st
 def read_env_file(path: Path) -> dict[str, str]:
     """Lines of `NAME=value`, with optional `export`, quotes and comments."""
     found = {}
-    for number, line in enumerate(map(str.strip, read_bounded(path, SETTINGS).decode("utf-8-sig").splitlines()), 1):
+    for number, line in enumerate(map(str.strip, read_text(str(path), SETTINGS).splitlines()), 1):
         if line and not line.startswith("#"):
             match = re.fullmatch(r"""(?:export\s+)?(\w+)\s*=\s*(["']?)(.*?)\2(?:\s+#.*)?""", line)
             if match is None:

@@ -8,7 +8,7 @@ from typing import TypeVar
 from raftkafka._input_files import Limit, parse_list, read_argument
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.escaping import abridged
-from raftkafka.model.text_files import decode, first_foreign_line
+from raftkafka.model.text_files import decode
 from raftkafka.text_formats.reassignments import FormatError
 
 Content = TypeVar("Content")
@@ -31,9 +31,9 @@ def read_text(path: str, limit: Limit) -> str:
 
 def _parsed(path: str, content: bytes, parse: Callable[[str], Content]) -> Content:
     try:
-        text = decode(content).text
-        if (number := first_foreign_line(text)) is not None:
+        file = decode(content)
+        if (number := file.first_foreign_line()) is not None:
             raise ValueError(f"line {number} is not in UTF-8: save the file as UTF-8")
-        return parse(text)
+        return parse(file.text)
     except (FormatError, ValueError) as error:
         raise RaftKafkaError(f"{path}: {abridged(str(error))}") from error

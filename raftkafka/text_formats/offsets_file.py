@@ -19,14 +19,16 @@ import click
 from raftkafka._input_files import CSV_MARKS, parse_list
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.frozen import frozen
-from raftkafka.model.text_files import as_latin_1, decode, has_foreign_bytes
+from raftkafka.model.text_files import decode
 from raftkafka.model.topics import why_illegal
 
 PARTITION_MAX: Final = (1 << 31) - 1
 INT64_MAX: Final = (1 << 63) - 1
 
-_QUOTED: Final = re.compile(r'"[^"]*"')
-_SEPARATOR_LINE: Final = re.compile(r"sep=([,;\t])")
+_SEPARATORS: Final = "\t;,"
+"""In the order of preference: names contain none of them, but numbers may contain commas."""
+_SAMPLE_MAX: Final = 8_192
+_SEPARATOR_LINE: Final = re.compile(r"\A *sep=[,;\t] *(?=[\r\n])")
 """The first line of a file that tells Excel its separator."""
 _WHOLE: Final = re.compile(r"0*\d{1,19}", re.ASCII)
 _DECIMALS: Final = re.compile(r"(?<=\d)[.,]00?")
@@ -68,21 +70,20 @@ def read_offsets(file: Path, group_id: str) -> dict[TopicPartition, int]:
 
 def _offsets_in(content: bytes, file: Path, group_id: str) -> dict[TopicPartition, int]:
     try:
-        text = decode(content).text
+        decoded = decode(content)
     except ValueError as error:
         raise _unreadable(f"{file}: {error}") from error
     found: dict[TopicPartition, int] = {}
     columns: _Columns | None = None
-    for line, row in _exported_rows(text, group_id) or _without_title(list(_rows(file, text))):
+    for line, row in _exported_rows(decoded.text, group_id) or _without_title(list(_rows(file, decoded.text))):
         if columns is None:
             columns = _named(row)
             if columns is not None or _is_foreign_header(row):
                 continue
         at = columns or _by_count(row)
         group, topic, partition, offset = _cells(f"{file}:{line}", row, at, group_id)
-        if has_foreign_bytes("".join(row)):
-            shown = as_latin_1(",".join(row))[:80]
-            raise _unreadable(f"{file}:{line}: {shown!r} is not in UTF-8: save the file as 'CSV UTF-8'")
+        if decoded.is_guessed("".join(row)):
+            raise _unreadable(f"{file}:{decoded.first_foreign_line()}: this line is not in UTF-8: save as 'CSV UTF-8'")
         if (illegal := why_illegal(topic)) is not None:
             raise _unreadable(f"{file}:{line}: {illegal}")
         if group == group_id and (earlier := found.setdefault(TopicPartition(topic, partition), offset)) != offset:
@@ -140,25 +141,23 @@ def _exported_rows(text: str, group_id: str) -> list[tuple[int, list[str]]]:
 
 def _rows(file: Path, text: str) -> Iterator[tuple[int, list[str]]]:
     """Rows with a cell that is not empty, and the lines on which they end."""
-    first, _, rest = text.partition("\n")
-    told = _SEPARATOR_LINE.fullmatch(first.strip())
-    separator = told[1] if told is not None else _separator(text)
-    reader = csv.reader(
-        io.StringIO(rest if told else text, newline=""), delimiter=separator, strict=True, skipinitialspace=True
-    )
+    lines = io.StringIO(_SEPARATOR_LINE.sub("", text), newline="")
+    reader = csv.reader(lines, delimiter=_separator(text), strict=True, skipinitialspace=True)
     try:
         for row in reader:
             cells = [_name_in(cell.strip()) for cell in row]
             if any(cells):
-                yield reader.line_num + (told is not None), cells
+                yield reader.line_num, cells
     except csv.Error as error:
         raise _unreadable(f"{file}:{reader.line_num}: {error}") from error
 
 
 def _separator(text: str) -> str:
-    """Prefer a tab or semicolon if lines have two of them: cells contain neither, but numbers may contain commas."""
-    lines = _QUOTED.sub("", text).split("\n")
-    return next((each for each in "\t;" if any(line.count(each) > 1 for line in lines)), ",")
+    """Sniff the header, or else the first row: titles and rows of unequal length defeat the sniffer."""
+    rows = [line for line in text[:_SAMPLE_MAX].splitlines() if sum(map(line.count, _SEPARATORS)) > 1]
+    sniffer = csv.Sniffer()
+    sniffer.preferred = list(_SEPARATORS)
+    return sniffer.sniff(max(rows, key=lambda row: "partition" in row.lower(), default=",,"), _SEPARATORS).delimiter
 
 
 def _without_title(rows: Sequence[tuple[int, list[str]]]) -> Sequence[tuple[int, list[str]]]:

@@ -14,7 +14,7 @@ import yaml
 from yaml import MappingNode, Node, ScalarNode, SequenceNode
 
 from raftkafka.model.escaping import abridged
-from raftkafka.model.text_files import decode, first_foreign_line
+from raftkafka.model.text_files import decode
 from raftkafka.operations.cluster_file.contents import Mistake, MistakesError, WrongFileError
 from raftkafka.operations.cluster_file.expansion import Expansion
 
@@ -44,11 +44,12 @@ def compose(content: bytes) -> Node:
 
 def _text(content: bytes) -> str:
     try:
-        text = decode(content).text.replace("\r\n", "\n").replace("\r", "\n")
+        file = decode(content)
     except ValueError as error:
         raise WrongFileError(f"the file {error}") from error
-    if (number := first_foreign_line(text)) is not None:
+    if (number := file.first_foreign_line()) is not None:
         raise MistakesError([Mistake(number, "this line is not in UTF-8: save the file as UTF-8")])
+    text = file.text.replace("\r\n", "\n").replace("\r", "\n")
     if found := _CONTROLS.search(text):
         number = text.count("\n", 0, found.start()) + 1
         raise MistakesError([Mistake(number, f"this line has the control character {found[0]!a}")])

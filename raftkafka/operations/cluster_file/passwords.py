@@ -11,7 +11,7 @@ from raftkafka._input_files import SECRETS, read_bounded
 from raftkafka.client.admin.admin import Admin
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
-from raftkafka.model.text_files import decode, has_foreign_bytes
+from raftkafka.model.text_files import decode
 from raftkafka.operations.cluster_file.contents import User
 from raftkafka.terminal.output import counted, say
 
@@ -46,10 +46,7 @@ class Passwords:
 
     def _read(self, name: str, user: User) -> str:
         if user.password_env is not None:
-            text = self.environment.get(user.password_env)
-            if text is not None and has_foreign_bytes(text):
-                text = os.fsencode(text).decode("utf-8", "surrogateescape")  # the locale may be ASCII
-            return _checked(text, f"the variable {user.password_env}")
+            return _checked(self.environment.get(user.password_env), f"the variable {user.password_env}")
         if user.password_file is not None:
             return _first_line(self.base / _as_path(user.password_file))
         if self.directory is None:
@@ -109,19 +106,21 @@ def _as_path(name: str) -> str:
 
 def _first_line(path: Path) -> str:
     try:
-        text = decode(read_bounded(path, SECRETS)).text
+        text = decode(read_bounded(path, SECRETS)).password()
     except OSError as error:
         raise ValueError(f"{path}: {error.strerror}") from error
     except ValueError as error:
         raise ValueError(f"{path} {error}") from error
-    return _checked(text.partition("\n")[0], f"the first line of {path}")
+    return _checked(text, f"the first line of {path}")
 
 
 def _checked(text: str | None, source: str) -> str:
     if text is None:
         raise ValueError(f"{source} is not set")
-    if has_foreign_bytes(text):
-        raise ValueError(f"{source} is not in UTF-8")
-    if not (password := text.rstrip("\r\n")):
+    try:
+        password = text.encode(errors="surrogateescape").decode().rstrip("\r\n")  # The locale may be ASCII.
+    except UnicodeError:
+        raise ValueError(f"{source} is not in UTF-8") from None
+    if not password:
         raise ValueError(f"{source} is empty")
     return password

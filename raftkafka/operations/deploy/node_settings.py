@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Final
 
+from raftkafka.model import text_files
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.text_files import as_latin_1, decode
 from raftkafka.operations.deploy.cluster import Cluster, Node, is_loopback
 from raftkafka.operations.deploy.logins import ADMIN
 from raftkafka.settings.files.findings import Level
-from raftkafka.settings.files.properties import parse
+from raftkafka.settings.files.properties import COMMENTS, escaped, parse
 from raftkafka.settings.files.reading import Reading
 from raftkafka.settings.kafka_keys import is_misspelt
 from raftkafka.settings.values import Settings
@@ -66,7 +66,7 @@ def text_of(cluster: Cluster, node: Node, *, has_store_secret: bool) -> str:
 def values_of(content: bytes, source: str) -> dict[str, str]:
     """The keys and values of a settings file. Raises ConfigurationError."""
     try:
-        text = as_latin_1(decode(content).text)
+        text = text_files.text_of(content, comments=COMMENTS)
     except ValueError as error:
         raise ConfigurationError(f"{source} {error}") from error
     return {each.key: each.value.strip() for each in parse(text, source=source)}
@@ -101,14 +101,7 @@ def _own(cluster: Cluster, node: Node) -> dict[str, str]:
 
 def lines(settings: Mapping[str, str]) -> str:
     """Lines of a properties file that Java reads alike, although it takes the file for ISO 8859-1."""
-    return "".join([f"{key}={''.join(map(_escaped, value))}\n" for key, value in settings.items()])
-
-
-def _escaped(character: str) -> str:
-    if character.isascii() and character.isprintable():
-        return character.replace("\\", "\\\\")
-    units = character.encode("utf-16-be", "surrogatepass").hex()
-    return "".join([f"\\u{units[start : start + 4]}" for start in range(0, len(units), 4)])
+    return "".join([f"{key}={escaped(value)}\n" for key, value in settings.items()])
 
 
 def check_pair(option: str, key: str, value: str) -> None:

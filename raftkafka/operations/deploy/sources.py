@@ -22,6 +22,7 @@ from raftkafka.operations.deploy.contents import Sources
 from raftkafka.operations.deploy.logins import ADMIN, PROMETHEUS
 from raftkafka.operations.deploy.node_settings import STORE_SECRET
 from raftkafka.operations.private_files import replace_file
+from raftkafka.settings.files.properties import natural_lines
 
 CERTS: Final = "certs"
 SECRETS: Final = "secrets"
@@ -90,7 +91,7 @@ def _trusted(path: Path) -> str:
 def _password(path: Path) -> str:
     content = _content(path, f"write the password of the user {path.stem} into it")
     try:
-        password = text_of(content).partition("\n")[0].rstrip("\r")
+        password = natural_lines(text_of(content))[0]
     except ValueError as error:
         raise ConfigurationError(f"{path} {error}") from error
     if not password:

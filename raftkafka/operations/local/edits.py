@@ -15,7 +15,7 @@ from raftkafka._input_files import SETTINGS, read_bounded
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.text_files import text_of
 from raftkafka.operations.private_files import PUBLIC, replace_file
-from raftkafka.settings.files.properties import Property, natural_lines, parse
+from raftkafka.settings.files.properties import COMMENTS, Property, natural_lines, parse
 from raftkafka.settings.files.recognition import check_node_file
 from raftkafka.terminal.output import say
 
@@ -41,7 +41,7 @@ class NodeFile:
     def __init__(self, path: Path) -> None:
         self.path = path
         try:
-            text = text_of(read_bounded(path, SETTINGS)) if path.exists() else ""
+            text = text_of(read_bounded(path, SETTINGS), comments=COMMENTS) if path.exists() else ""
             check_node_file(text)
         except ValueError as error:
             raise ConfigurationError(f"{path}: the file {error}") from error

@@ -62,7 +62,7 @@ def repair(files: Sequence[tuple[str, bytes]], known: Known) -> Repair:
     """Change the files of one cluster, given as names and contents, so that its nodes start.
 
     Raises:
-        ValueError: a file is not text.
+        ValueError: a file is not a node's settings.
     """
     drafts = tuple([Draft(name, content) for name, content in files])
     for draft in drafts:

@@ -11,7 +11,8 @@ from typing import Final
 from raftkafka.model.frozen import frozen
 from raftkafka.model.text_files import decode
 from raftkafka.settings.files.hiding import HIDDEN, may_show
-from raftkafka.settings.files.properties import Property, scan
+from raftkafka.settings.files.properties import Property, escaped, scan
+from raftkafka.settings.files.recognition import check_node_file
 
 _LINE: Final = re.compile(r"[^\r\n]*(?:\r\n|\r|\n|$)")
 _END: Final = re.compile(r"[\r\n]*\Z")
@@ -26,12 +27,13 @@ class Change:
 
 
 class Draft:
-    """A file under repair. `name` identifies the file in messages. Raises ValueError if the content is not text."""
+    """A file under repair. `name` identifies the file in messages. Raises ValueError if the content is not a node's settings."""
 
     def __init__(self, name: str, content: bytes) -> None:
         self.name = name
         try:
             self._file = decode(content)
+            check_node_file(self._file.text)
         except ValueError as error:
             raise ValueError(f"{name} {error}") from error
         self.original = self.text = self._file.text
@@ -53,7 +55,7 @@ class Draft:
 
     @property
     def content(self) -> bytes:
-        return self._file.encoded(self.text)
+        return self._file.mark + self.text.encode(self._file.encoding)
 
     def value(self, *keys: str) -> str | None:
         """The value of the first of these keys that the file has."""
@@ -63,7 +65,7 @@ class Draft:
     def put(self, key: str, value: str, why: str, *, beside: str | None = None) -> None:
         """Set a key in place, else on a new line after `beside`, else at the end."""
         found = self.found
-        written = f"{key}={_escaped(value)}"
+        written = f"{key}={escaped(value)}"
         if key in found:
             if found[key].value == value:
                 return
@@ -76,7 +78,7 @@ class Draft:
 
     def rename(self, key: str, name: str, why: str) -> None:
         found = self.found[key]
-        self._replace(found, f"{name}={_escaped(found.value)}")
+        self._replace(found, f"{name}={escaped(found.value)}")
         self._note(key, f"{name}={found.value}", why)
 
     def drop(self, key: str, why: str) -> None:
@@ -110,7 +112,3 @@ class Draft:
         if has_value and not may_show(name, value):
             written = f"{name}={HIDDEN}"
         self._why[key] = (written, [*self._why.get(key, ("", []))[1], why])
-
-
-def _escaped(value: str) -> str:
-    return value.replace("\\", "\\\\")

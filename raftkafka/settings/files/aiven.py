@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final
 
+from raftkafka.model import text_files
 from raftkafka.settings.keys import BY_NAME
 from raftkafka.settings.values import ObjectStoreSettings
 
@@ -55,7 +56,7 @@ def translated(
             if ours == "url":
                 text = f"{scheme}{text}/{text_of(_PREFIX).lstrip('/')}"
             elif ours == "secret.key.file":
-                ours, text = "secret.key", read(text).decode(errors="replace")  # noqa: PLW2901
+                ours, text = "secret.key", text_files.text_of(read(text))  # noqa: PLW2901
             key = BY_NAME[f"object.store.{ours}"]
             used[name], fields[key.field] = key.name, key.parse(text)
         except (OSError, ValueError) as error:

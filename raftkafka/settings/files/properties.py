@@ -8,6 +8,7 @@ dropped from values, because an invisible space after a port is hard to find.
 from __future__ import annotations
 
 import re
+import struct
 from collections.abc import Iterator
 from typing import Final
 
@@ -16,6 +17,7 @@ from raftkafka.model.frozen import frozen
 
 LINES_MAX: Final = 100_000
 SETTINGS_MAX: Final = 2_000
+COMMENTS: Final = ("#", "!")
 
 _TOO_MANY_LINES: Final = f"has more than {LINES_MAX:,} lines, the limit for properties"
 _OTHER_LINES_MAX: Final = 200
@@ -110,7 +112,7 @@ def _logical_lines(text: str) -> Iterator[tuple[int, int, str]]:
         line = natural.lstrip(_BLANKS)
         if not any(parts):
             parts = []
-            if not line or line[0] in "#!":
+            if not line or line[0] in COMMENTS:
                 continue
             began = number
         # An even number of trailing backslashes is a run of escaped backslashes, not a continuation.
@@ -128,6 +130,12 @@ def _logical_lines(text: str) -> Iterator[tuple[int, int, str]]:
 def natural_lines(text: str) -> list[str]:
     """The lines as an editor counts them."""
     return text.removeprefix("\ufeff").replace("\r\n", "\n").replace("\r", "\n").split("\n")
+
+
+def escaped(value: str) -> str:
+    """A value in printable ASCII, which fits a file in any encoding. Java's escapes are units of UTF-16."""
+    units = struct.iter_unpack(">H", value.replace("\\", "\\\\").encode("utf-16-be", "surrogatepass"))
+    return "".join([chr(unit) if " " <= chr(unit) <= "~" else f"\\u{unit:04x}" for (unit,) in units])
 
 
 def _property(line: int, last_line: int, logical: str) -> Property:

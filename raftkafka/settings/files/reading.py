@@ -13,12 +13,12 @@ from typing import Any, Final
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.escaping import abridged
-from raftkafka.model.text_files import TextFile, as_latin_1, decode, has_foreign_bytes
+from raftkafka.model.text_files import TextFile, decode
 from raftkafka.settings import kafka_keys, parsers
 from raftkafka.settings.files import aiven
 from raftkafka.settings.files.findings import Finding, Level
 from raftkafka.settings.files.hiding import is_pem_line, may_show, without_quotes
-from raftkafka.settings.files.properties import Property, natural_lines, scan
+from raftkafka.settings.files.properties import COMMENTS, Property, natural_lines, scan
 from raftkafka.settings.files.recognition import check_node_file, is_read, nearest, note_on
 from raftkafka.settings.files.roles import with_roles
 from raftkafka.settings.files.surroundings import NOTHING, Surroundings, UnavailableError
@@ -196,15 +196,15 @@ class Reading:
     def _decoded(self, content: str | bytes) -> TextFile | None:
         try:
             file = TextFile(text=content) if isinstance(content, str) else decode(content)
-            check_node_file(file.text)
+            check_node_file(file.checked(COMMENTS))
             return file
         except ValueError as error:
             self._findings.append(Finding(file=self._source, line=0, level=Level.ERROR, text=str(error)))
             return None
 
     def _collect(self, file: TextFile) -> None:
-        properties, malformed = scan(as_latin_1(file.text))
-        lines = natural_lines(file.text) if has_foreign_bytes(file.text) else []
+        properties, malformed = scan(file.text)
+        lines = natural_lines(file.text) if file.is_guessed(file.text) else []
         for line in malformed:
             self._findings.append(Finding(file=self._source, line=line.line, level=Level.ERROR, text=line.problem))
         for found in properties:
@@ -214,7 +214,7 @@ class Reading:
                 text = f"'{found.key}' is also set on line {earlier.line}; the later value applies"
                 self._findings.append(Finding(file=self._source, line=found.line, level=Level.NOTE, text=text))
             self.found[found.key] = found
-            if has_foreign_bytes("".join(lines[found.line - 1 : found.last_line])):
+            if file.is_guessed("".join(lines[found.line - 1 : found.last_line])):
                 shown = repr(found.value) if may_show(found.key, found.value) else "the value"
                 text = (
                     f"{found.key}: {shown} is read as ISO 8859-1, as Java does; save the file as UTF-8 if that is wrong"

@@ -92,7 +92,7 @@ def parse_file(content: bytes, *, source: str, properties: Mapping[str, str]) ->
         ConfigurationError: the message begins with `source` and the line.
     """
     try:
-        sections = _sections(tokens_of(text_of(content), more_letters="*"), properties)
+        sections = _sections(tokens_of(text_of(content, comments=("//", "/*", "*")), more_letters="*"), properties)
     except _SyntaxError as error:
         raise ConfigurationError(f"{source}:{error.line}: {error}") from None
     except ValueError as error:

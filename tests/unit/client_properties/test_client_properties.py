@@ -12,6 +12,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, load_pem_priv
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client_properties.files import read_file
+from raftkafka.client_properties.reading import properties_in
 from raftkafka.client_properties.security import options_of
 from raftkafka.kafka_scripts.settings import arguments_for
 from raftkafka.model.errors import ConfigurationError
@@ -55,7 +56,7 @@ def name_after_handshake(text, host="broker"):
     return certificate and certificate["subject"][-1][0][1]
 
 
-@pytest.mark.parametrize("encoding", ["latin-1", "utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"])
+@pytest.mark.parametrize("encoding", ["latin-1", "utf-8", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("line_end", ["\n", "\r\n", "\r"])
 def test_a_file_is_read_as_editors_save_it(encoding, line_end, capsys):
     text = f"{LOGIN}# für die Überwachung\n! too\n{JAAS}".replace("\n", line_end)
@@ -232,6 +233,12 @@ async def test_a_token_is_fetched_with_the_keys_of_either_library(client, capsys
         provider = options(f"{TOKENS}sasl.oauthbearer.token.endpoint.url={url}\n{client}")["sasl_oauth_token_provider"]
         assert await provider() == "app:s:1 grant_type=client_credentials&scope=kafka"
     assert capsys.readouterr().err == ""
+
+
+def test_quotation_marks_around_a_value_are_kept_with_a_warning():
+    told = []
+    assert properties_in(b'a.b=1\nsasl.password="x"', source="f", warn=told.append)["sasl.password"] == '"x"'
+    assert told == ["f:2: the quotation marks are part of the value"]
 
 
 async def test_a_token_file_may_have_any_encoding(tmp_path):

@@ -165,6 +165,12 @@ def test_files_that_start_stay_as_they_are() -> None:
     assert [draft.changes for draft in again.drafts] == [[], [], []]
 
 
+def test_a_draft_escapes_what_its_encoding_lacks() -> None:
+    draft = Draft("f", b"# dur\xe9e\n")
+    draft.put("a", "/é/😀", "why")
+    assert draft.content == b"# dur\xe9e\na=/\\u00e9/\\ud83d\\ude00\n"
+
+
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "iso-8859-1", "utf-16"])
 def test_a_draft_keeps_encoding_line_ends_and_comments(encoding: str) -> None:
     text = "# durée\r\na=1,\\\r\n  2\r\n! b\r\nc = 3"
@@ -181,4 +187,4 @@ def test_a_draft_keeps_encoding_line_ends_and_comments(encoding: str) -> None:
 
 @given(st.lists(st.text(st.sampled_from("ab=:# \\\r\n\t1,*")), min_size=1, max_size=3))
 def test_any_files_are_repaired_or_left(texts: list[str]) -> None:
-    mended(*texts, is_trusted=True)
+    mended(*[f"num.partitions=1\n{text}" for text in texts], is_trusted=True)

@@ -45,6 +45,8 @@ SAVED = {
     "continued lines": lambda text: text.replace("\n", " \\\n").encode(),
     "no final newlines": lambda text: text.replace("-\n-", "--").rstrip().encode(),
     "dashes": lambda text: text.replace("-----", "\u2014\u2013").encode(),
+    "dashes in UTF-16": lambda text: text.replace("-----", "\u2014\u2013").encode("utf-16"),
+    "ASCII appended to UTF-16": lambda text: text[: text.rindex("-----BEGIN")].encode("utf-16") + ROOT.pem,
     "other blocks": lambda text: f"-----BEGIN EC PARAMETERS-----\nBg==\n-----END EC PARAMETERS-----\n{text}".encode(),
     "commented out": lambda text: (textwrap.indent(certify("old").pem.decode(), "# ") + text).encode(),
 }

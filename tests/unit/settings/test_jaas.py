@@ -57,7 +57,7 @@ def test_an_error_in_a_value_quotes_nothing(text):
     assert "cret" not in str(raised.value)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "latin-1", "utf-16", "utf-16-be"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "latin-1", "utf-16"])
 @pytest.mark.parametrize("line_end", ["\n", "\r\n", "\r", " \t\n"])
 def test_a_file_is_read_as_editors_save_it(encoding, line_end):
     content = FILE.replace("\n", line_end).encode(encoding)

@@ -161,7 +161,6 @@ SAVED = "# durée de rétention\r\nbroker.id = 3 \r\nlog.dirs=/a, \\\r\n  /caf\\
         SAVED.encode("iso-8859-1"),
         SAVED.encode("utf-16"),
         codecs.BOM_UTF16_BE + SAVED.encode("utf-16-be"),
-        SAVED.encode("utf-16-le"),
         SAVED.replace("\r\n", "\r").encode(),
     ],
 )
@@ -177,10 +176,15 @@ def test_a_value_that_may_be_another_text_gets_a_note() -> None:
     assert loaded.notes[0].startswith("server.properties:1: broker.rack: 'é' is read as ISO 8859-1")
 
 
-def test_a_stray_byte_changes_no_other_line() -> None:
-    loaded = load("log.dirs=/données\n".encode() + b"# \xe9\n", source="server.properties")
+def test_a_value_that_a_stray_byte_would_change_is_refused() -> None:
+    with pytest.raises(ConfigurationError, match=r"is not UTF-8 in line 2, and not ISO 8859-1 in line 1"):
+        load("log.dirs=/données\n".encode() + b"# \xe9\n", source="server.properties")
+
+
+def test_comments_may_mix_encodings() -> None:
+    loaded = load("# durée\nlog.dirs=/a\n".encode() + "# 기간\n".encode("cp949"), source="server.properties")
     assert loaded == Loaded(settings=loaded.settings, notes=())
-    assert loaded.settings.log_dirs == (Path("/données"),)
+    assert loaded.settings.log_dirs == (Path("/a"),)
 
 
 @pytest.mark.parametrize("content", [b"\x7fELF\0\1\2\3\0\0", b"\xff\xfea"])

@@ -16,12 +16,13 @@ from raftkafka._input_files import checked_path
 from raftkafka.cli.commands.produce.records import Draft, Drafts
 from raftkafka.cli.commands.produce.retention import RetentionGuard, configs_of
 from raftkafka.cli.commands.produce.sizes import with_remedy
+from raftkafka.cli.commands.produce.text import Text
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.types import RecordMetadata, WallClock
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.terminal.output import counted, sentence
-from raftkafka.text_formats.lines import LINE_MAX_BYTES, read_file, read_groups
+from raftkafka.text_formats.lines import LINE_MAX_BYTES, read_file
 
 _BATCH_BYTES_MAX: Final = 512 << 10
 _SETTINGS: Final[dict[str, Any]] = {
@@ -132,7 +133,7 @@ class Salvaged:
         drafts, number = Drafts(documents=True, key_separator=None), 0
         self.undecided = 0
         try:
-            async for lines in read_groups(read_file(str(self._path))):
+            async for lines in Text(convert=True, tell=None).groups(read_file(str(self._path))):
                 for text in lines:
                     number += 1
                     found, problem = await drafts.of([text])

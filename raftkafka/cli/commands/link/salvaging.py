@@ -10,7 +10,6 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from raftkafka._input_files import parse_list
 from raftkafka.cli.commands.consume.formats import document
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.batches import Batches
@@ -24,6 +23,7 @@ from raftkafka.model.ids import NO_NODE
 from raftkafka.model.topics import INTERNAL_TOPICS
 from raftkafka.terminal.json_text import json_text
 from raftkafka.terminal.output import counted, say, sentence
+from raftkafka.text_formats import json_file
 
 ELECTIONS_S: Final = 5.0
 """How long the command waits for the leaders of a site that has just started."""
@@ -37,14 +37,14 @@ Ends = Mapping[TopicPartition, tuple[int, int]]
 
 def read_report(path: Path) -> Ends:
     """Read one or more reports of `rk link promote`, as tables or as JSON. Raises OSError or RaftKafkaError."""
-    return parse_list(path, lambda content: _ends_in(content, path))
+    return json_file.read(str(path), lambda report: _ends_in(report, path))
 
 
-def _ends_in(content: bytes, path: Path) -> Ends:
+def _ends_in(report: str, path: Path) -> Ends:
     rows: list[tuple[str, int, int, int]] = []
     counts: list[int] = []
     try:
-        for text in content.decode().splitlines():
+        for text in report.splitlines():
             if text.startswith("{"):
                 some = json.loads(text)["partitions"]
                 counts.append(len(some))
@@ -57,8 +57,8 @@ def _ends_in(content: bytes, path: Path) -> Ends:
         for topic, partition, end, aborted in rows:
             place = TopicPartition(topic, int(partition))
             ends[place] = max(ends.get(place, (0, 0)), (end, int(aborted)))
-    except (ValueError, KeyError, TypeError, OverflowError, RecursionError):
-        counts = []
+    except (ValueError, KeyError, TypeError, OverflowError, RecursionError) as error:
+        raise RaftKafkaError(f"{path} is not the whole output of `rk link promote`: {error!r}") from None
     if not counts or sum(counts) != len(rows):
         raise RaftKafkaError(f"{path} is not the whole output of `rk link promote` with --force or --json")
     return ends

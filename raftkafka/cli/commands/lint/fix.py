@@ -17,11 +17,9 @@ import click
 from raftkafka.adapters.system.settings_files import lint_files
 from raftkafka.cli.conflicts import one_value_each
 from raftkafka.model.frozen import frozen
-from raftkafka.model.text_files import decode
 from raftkafka.operations.repair import Draft, Known, Repair, repair
 from raftkafka.settings.files.findings import Finding, Level
 from raftkafka.settings.files.hiding import without_secrets
-from raftkafka.settings.files.recognition import check_node_file
 from raftkafka.settings.parsers import integer, listener
 from raftkafka.terminal.output import as_json, line, printable, say
 
@@ -54,11 +52,6 @@ def fix_files(
         secret_file=str(secret),
         certificates="" if directory is None else str(directory),
     )
-    for name, content in contents.items():
-        try:
-            check_node_file(decode(content).text)
-        except ValueError as error:
-            raise click.BadParameter(f"{name} {error}", param_hint="SERVER.PROPERTIES") from error
     try:
         repaired = repair(list(contents.items()), known)
     except ValueError as error:

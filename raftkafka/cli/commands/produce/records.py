@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from raftkafka._input_files import TOO_MANY_VALUES, has_too_many_values
+from raftkafka.cli.commands.produce.text import why_no_text
 from raftkafka.client.types import Headers
 from raftkafka.model.escaping import lone_surrogate
 
@@ -89,7 +90,7 @@ class Drafts:
             why = (
                 f"not JSON: {error.msg} at column {error.pos + 1}" if isinstance(error, json.JSONDecodeError) else error
             )
-            problem = f"line {self._lines}: {why}"
+            problem = f"line {self._lines}: {why_no_text(line) or why}"
         for name, encode in self.encoders.items():
             present = [each for each in drafts if getattr(each, name) is not None]
             origins = [each.origins.get(name) for each in present]

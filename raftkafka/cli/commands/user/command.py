@@ -11,7 +11,9 @@ from raftkafka._input_files import SECRETS, STDIN, read_argument, read_bounded, 
 from raftkafka.cli.admin import with_admin
 from raftkafka.cli.options import bootstrap_option, cluster_options, node_option, timeout_option, warn_of_principal
 from raftkafka.cli.questions import confirm_deletion, yes_option
-from raftkafka.terminal.output import as_json, line, table
+from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.text_files import decode, wide_encoding
+from raftkafka.terminal.output import as_json, line, say, table
 
 
 @click.group(no_args_is_help=True)
@@ -69,17 +71,26 @@ def delete(name: str, server_properties: str | None, bootstrap_server: str, time
 
 
 def _password(file: Path | None) -> str:
-    from raftkafka.cli.commands.user.password_files import password_in
-
     if file is not None:
-        password = password_in(read_bounded(file, SECRETS), str(file))
+        password = _first_line(read_bounded(file, SECRETS), str(file))
     elif sys.stdin.isatty():
         password = click.prompt("Password", hide_input=True, confirmation_prompt=True, err=True)
     else:
         first = read_typed_line()
-        # In UTF-16, the line feed has a second byte. Otherwise, the writer need not close the pipe.
-        rest = read_argument("-", SECRETS) if b"\0" in first else b""
-        password = password_in(first + rest, STDIN)
+        # The writer need not close the pipe, unless a line feed has several bytes.
+        rest = read_argument("-", SECRETS) if wide_encoding(first) else b""
+        password = _first_line(first + rest, STDIN)
     if not password:
         raise click.UsageError("the password is empty")
+    return password
+
+
+def _first_line(content: bytes, source: str) -> str:
+    try:
+        password = decode(content).password()
+    except ValueError as error:
+        raise ConfigurationError(f"{source} {error}") from None
+    if password and content.startswith("\ufeff".encode()):
+        # Release 0.4.0 stored this mark, and a client that reads the same file may still send it.
+        say(f"{source} begins with a byte-order mark, which is not stored: clients must send the password without it")
     return password

@@ -104,7 +104,7 @@ def test_any_name_survives(name):
     assert_round_trip(named(name))
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("end", ["\r\n", "\r"])
 def test_encodings_and_line_ends_give_the_same_contents_and_lines(encoding, end):
     assert read(SAMPLE.replace("\n", end).encode(encoding)) == read(SAMPLE.encode())

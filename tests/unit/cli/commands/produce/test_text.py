@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
+from raftkafka.cli.commands.produce.records import Drafts
 from raftkafka.cli.commands.produce.text import Text
 
 
@@ -29,10 +30,34 @@ async def test_marked_text_is_converted_or_kept_with_one_notice(encoding: str, e
     assert "--text" in notice
 
 
-@pytest.mark.parametrize("convert", [False, True])
 @pytest.mark.parametrize("content", [b"plain\n\xef\xbc\xa1", b"\x00\x00\x00\x00\x01\r\n\x02\r\x03\r", b"\xff"])
-async def test_plain_and_binary_lines_pass_without_a_notice(content: bytes, convert: bool) -> None:
-    assert await read(content, 2, convert=convert) == (content.split(b"\n"), [])
+async def test_plain_and_binary_lines_pass_without_a_notice(content: bytes) -> None:
+    assert await read(content, 2, convert=False) == (content.split(b"\n"), [])
+
+
+@pytest.mark.parametrize(
+    ("content", "cause"),
+    [(b"a\ngr\xfcn", "not UTF-8"), ("a\r\nb".encode("utf-16-le"), "UTF-16 without"), (b"\0\1\r\n\2\r\3\r", "binary")],
+)
+async def test_what_cannot_be_converted_is_kept_with_one_notice(content: bytes, cause: str) -> None:
+    lines, (notice,) = await read(content, 2, convert=True)
+    assert (lines, cause in notice) == (content.split(b"\n"), True)
+
+
+@pytest.mark.parametrize(("encoding", "cause"), [("latin-1", "not UTF-8"), ("utf-16-le", "UTF-16 without")])
+async def test_a_document_in_another_encoding_is_refused_with_the_cause(encoding: str, cause: str) -> None:
+    drafts, problem = await Drafts(documents=True, key_separator=None).of(['{"value": "é"}'.encode(encoding)])
+    assert (drafts, cause in str(problem)) == ([], True)
+
+
+@pytest.mark.parametrize("typed", [b"\n", b"a\n", b"\xff\n"])
+async def test_a_short_line_does_not_wait_for_more_input(typed: bytes) -> None:
+    async def chunks() -> AsyncIterator[bytes]:
+        yield typed
+        pytest.fail("the line was held back")
+
+    groups = Text(convert=True, tell=None).groups(chunks())
+    assert await anext(groups) == [typed[:-1]]
 
 
 async def test_truncated_utf_16_is_an_error() -> None:

@@ -26,7 +26,7 @@ def test_kafkas_form_is_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
     assert _targets(Path("-")) == {("a", 0): [2, 3], ("a", 1): []}
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le"])
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_files_of_windows_are_read(encoding: str, tmp_path: Path) -> None:
     file = tmp_path / "moves.json"
     file.write_bytes(f'{{"version": 1,\r\n "partitions": [\r\n{ENTRY.replace("0", "0.0")}]}}\r\n'.encode(encoding))

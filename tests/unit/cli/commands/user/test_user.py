@@ -26,14 +26,21 @@ def set_from(request, monkeypatch, tmp_path):
     return run
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be", "utf-32"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-32"])
 @pytest.mark.parametrize("end", ["", "\r\nmore\r\n"])
 def test_marks_and_line_ends_are_no_part_of_a_password(set_from, capsys, encoding, end):
     assert set_from(f" größe 1 {end}".encode(encoding)) == (0, [" größe 1 "])
     assert ("byte-order mark" in capsys.readouterr().err) == (encoding == "utf-8-sig"), "0.4.0 stored that mark"
 
 
-@pytest.mark.parametrize("content", [b"\xef\xbb\xbf\r\n", "größe".encode("latin-1"), b"\xff\xfea", b""])
+@pytest.mark.parametrize("password", ["비밀", "上海"])
+def test_a_password_in_utf_16_needs_no_null_byte(set_from, password):
+    assert set_from(f"{password}\n".encode("utf-16")) == (0, [password])
+
+
+@pytest.mark.parametrize(
+    "content", [b"\xef\xbb\xbf\r\n", "größe".encode("latin-1"), "ab\n".encode("utf-16-le"), b"\xff\xfea", b""]
+)
 def test_what_is_no_password_changes_nothing(set_from, capsys, content):
     code, stored = set_from(content)
     assert (bool(code), stored, capsys.readouterr().err.count("\n")) == (True, [], 1)
