@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from random import Random
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -23,6 +24,7 @@ from raftkafka.broker.groups.offsets_topic import offsets_topic
 from raftkafka.broker.handlers.fetch import FetchHandler
 from raftkafka.broker.handlers.produce import ProduceHandler
 from raftkafka.broker.jobs import background
+from raftkafka.broker.logs.log_dir import OpenLogDir
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.metadata_store import MetadataStore
@@ -535,6 +537,12 @@ class World:
 def settings(tmp_path: Path) -> Settings:
     """Without a write journal, so that a test can hold the syncs of segments."""
     return Settings(log_dirs=(tmp_path,), log=LogSettings(journal_bytes=0))
+
+
+@pytest.fixture
+def text_files(monkeypatch) -> None:
+    """The log directories get no state file, as on a disk that is too full for it."""
+    monkeypatch.setattr(OpenLogDir, "begin_state_file", AsyncMock())
 
 
 @pytest.fixture

@@ -133,14 +133,13 @@ async def test_a_collision_names_only_a_visible_topic(secured, is_visible):
     assert ("merger_plans" in told.error_message) == is_visible
 
 
-@pytest.mark.parametrize("why", [E.UNSUPPORTED_VERSION, E.SECURITY_DISABLED])
-async def test_a_controller_that_cannot_check_gets_only_the_permitted_rows(secured, why):
+async def test_a_controller_that_cannot_check_gets_only_the_permitted_rows(secured):
     secured.allow(acl(Op.DESCRIBE), acl(Op.DELETE, "mine"))
     secured.consensus.elect(2)
     await secured.until(lambda: not secured.controller.active)
 
     def answer(node, request):
-        raise ApiError(why if isinstance(request, Envelope) else E.REQUEST_TIMED_OUT)
+        raise ApiError(E.SECURITY_DISABLED if isinstance(request, Envelope) else E.REQUEST_TIMED_OUT)
 
     secured.peers.answer = answer
     mine = TopicToDelete(name="mine")

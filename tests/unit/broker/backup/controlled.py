@@ -29,6 +29,7 @@ from raftkafka.model.api.backup_steps import (
 )
 from raftkafka.model.api.log_dirs import DescribeLogDirsResponse
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import BACKUP
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.tiers import Claim
 from raftkafka.ports.consensus import NotLeaderError
@@ -187,10 +188,15 @@ class Backup:
         self.newest = None
 
     def add(self, time_ms, *topics, is_complete=True, trails=None, committing=(), **metadata):
-        """`topics` are names or from `topic`. Unless `trails` has another one for its name, a log ends at 10."""
+        """`topics` are names or from `topic`. Unless `trails` has another one for its name, a log ends at 10.
+
+        Unless `metadata` has a later feature level, a partial point is partial for every topic.
+        """
         topics = [topic(each) if isinstance(each, str) else each for each in topics]
         tables = {"topics": {t.topic_id: t for t in topics}, "topic_ids": {t.name: t.topic_id for t in topics}}
-        image = replace(_empty().image, **{"cluster_id": f"{self.prefix}-id"} | tables | metadata)
+        image = replace(
+            _empty().image, **{"cluster_id": f"{self.prefix}-id", "feature_level": BACKUP} | tables | metadata
+        )
         by_key = {
             key: (trails or {}).get(image.topics[key.topic_id].name, trail(0, 10)) for key, _ in image.partitions()
         }

@@ -11,7 +11,7 @@ from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsParti
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, Offset, PartitionIndex, TopicId, TopicIdPartition
-from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.directory.state_format import read_state
 
 
 def delete(world, partition, offset: int, *, timeout_ms: int = 1_000):
@@ -48,7 +48,7 @@ async def alone(make_world):
 
 
 def saved(world) -> dict:
-    return checkpoint.read(world.disk, f"{world.path}/{checkpoint.LOG_START_FILE}")
+    return {name: log.start for name, log in read_state(world.disk, str(world.path)).logs.items()}
 
 
 async def test_the_new_start_is_durable_and_whole_segments_are_gone(alone):
@@ -84,11 +84,7 @@ async def test_refusals(alone):
 
 async def test_what_is_not_durable_is_not_answered_as_done(alone, monkeypatch):
     world, partition = alone
-
-    async def failing(path, data):
-        raise StorageError("EIO")
-
-    monkeypatch.setattr(world.disk, "replace", failing)
+    monkeypatch.setattr(world.disk, "sync_error", StorageError("EIO"))
     segments = partition.log.segment_count
     assert (await deleted(world, partition, 3)).error_code is ErrorCode.KAFKA_STORAGE_ERROR
     assert partition.log.segment_count == segments

@@ -17,13 +17,11 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import AclOperation
 from raftkafka.ports.peer import PeerUnavailableError
 
-CURRENT, OLDER, FROZEN, UNREACHABLE, REFUSING = range(2, 7)
+CURRENT, FROZEN, UNREACHABLE, REFUSING = range(2, 6)
 
 
 def handler_of(node_id):
     async def request(peer, asked, **_):
-        if peer == OLDER:
-            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, "")
         if peer == REFUSING:
             raise ApiError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "")
         if peer == UNREACHABLE:
@@ -34,7 +32,7 @@ def handler_of(node_id):
             return DescribeConfigsResponse(resources=())
         return await handler_of(peer)(None, asked)
 
-    brokers = dict.fromkeys(range(1, 7), SimpleNamespace(epoch=1))
+    brokers = dict.fromkeys(range(1, 6), SimpleNamespace(epoch=1))
     services = SimpleNamespace(
         settings=SimpleNamespace(node_id=node_id),
         store=SimpleNamespace(image=SimpleNamespace(active=lambda: set(brokers), brokers=brokers)),

@@ -112,7 +112,7 @@ async def test_one_sync_answers_many_requests(world, orders):
     before = len(world.disk.synced)
     answers = await asyncio.gather(*[world.send(orders) for _ in range(20)])
     assert [answer.partitions[0].base_offset for answer in answers] == list(range(20))
-    assert len(world.disk.synced) == before + 1
+    assert sum(path.endswith(".log") for paths in world.disk.synced[before:] for path in paths) == 1
 
 
 async def test_the_answer_comes_when_the_last_partition_is_committed(world, orders, shared):

@@ -28,7 +28,7 @@ class Copying:
 
     def __init__(self, world, partition):
         self.world, self.partition, self.log = world, partition, partition.log
-        partition.set_mirror(Mirror(link="l"))
+        partition.set_mirror(Mirror(link="l", misses_tombstones=True))  # so no gap waits for the controller
 
     async def begin(self, source_start=0):
         self.copy = Copy(self.partition, self.partition.mirror, lambda: self.now_ms)

@@ -160,7 +160,7 @@ class Link:
         for name, topic in topics.items():
             self.broker.topics[name] = topic
             partition = await self.world.leading(name, *replicas)
-            partition.set_mirror(Mirror(link="l"))
+            partition.set_mirror(Mirror(link="l", misses_tombstones=True))  # so no gap waits for the controller
             self.copies[name] = Copy(partition, partition.mirror, self.world.clock.now_ms)
         for name in topics:
             self.copier.add(self.copies[name])

@@ -12,7 +12,7 @@ from raftkafka.broker.logs.cleaner import LogCleaner, LoopWorkers
 from raftkafka.model.errors import DiskFullError, StorageError
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import stamp
-from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.directory.state_format import read_state
 
 
 @pytest.fixture
@@ -37,7 +37,8 @@ async def fill(world, partition, count: int = 20, **fields: int) -> None:
 
 
 def saved(world) -> dict:
-    return checkpoint.read(world.disk, f"{world.path}/{checkpoint.CLEANER_FILE}")
+    logs = read_state(world.disk, str(world.path)).logs
+    return {name: log.cleaned_until for name, log in logs.items() if log.cleaned_until}
 
 
 async def test_dirty_compacted_logs_are_compacted_and_it_is_noted(compacting):

@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.broker.logs import log_dirs
 from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.disk_room import DiskRoom
 from raftkafka.model.errors import CorruptionError, DiskFullError, UnreadableError
+from raftkafka.settings.values import Settings
 from raftkafka.storage.directory.folders import encode_partition_metadata
 from raftkafka.storage.directory.log_directory import LogDirectory
 from raftkafka.storage.journal.layout import JOURNAL_FILE
@@ -20,9 +20,14 @@ with_state_file = pytest.mark.parametrize("has_state_file", [True], indirect=Tru
 
 
 @pytest.fixture
-async def pair(world, monkeypatch, has_state_file):
+def settings(tmp_path):
+    """With a write journal."""
+    return Settings(log_dirs=(tmp_path,))
+
+
+@pytest.fixture
+async def pair(world, has_state_file):
     """Two partitions, each with a synced record. Later records go through the journal."""
-    monkeypatch.setattr(log_dirs, "WRITE_JOURNAL", 1)
     world.start_brokers(1, 2, 3)
     world.run()
     found = [await world.leading(name, 1) for name in ("orders", "other")]

@@ -144,6 +144,7 @@ def only_if_it_may_pause(state, upto, *, may_pause=False):
     return ProducerTable(0)
 
 
+@pytest.mark.usefixtures("text_files")
 async def test_a_truncation_waits_for_space_and_ends_with_a_failed_sync(world, leader, orders, monkeypatch):
     for _ in range(3):
         leader.append(orders, epoch=0)
