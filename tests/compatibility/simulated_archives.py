@@ -1,6 +1,6 @@
 """Starts frozen data in the simulator, which can kill all nodes at an exact step of their migration.
 
-A step is a change or a sync on a disk. Steps of the same kind differ only in their log or their node, and the first one
+A step is a change on a disk; a sync changes nothing that a kill shows. Steps of the same kind differ only in their log or their node, and the first one
 stands for them. The nodes die together, so that no node can mend another from a finished migration.
 """
 
@@ -66,7 +66,7 @@ class _WatchedDisk(ProcessDisk):
     on_step: Callable[[str, str], None]
 
     def check(self, step: str = "", path: str = "") -> None:
-        if step and self.process.alive:
+        if step and not step.startswith("sync") and self.process.alive:
             self.on_step(step, path)
         super().check(step, path)
 

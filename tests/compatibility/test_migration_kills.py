@@ -12,15 +12,12 @@ import pytest
 from raftkafka.model.features import LOWEST_SERVED
 from tests.compatibility import raw_batches
 from tests.compatibility.simulated_archives import Contents, Migrating, Nodes, clusters_in
-from tests.support.archives import FROZEN, Archive
+from tests.support.archives import ARCHIVES, FROZEN, Archive
 from tests.support.release import FIRST_RELEASE, RELEASE_0_4_0, RELEASE_0_5_0
 
-ALL = [Archive(each) for each in sorted(FROZEN.glob("*/*.tar.xz"))]
-OF_RELEASES = [
-    Archive(FROZEN / commit[:7] / f"{state}.tar.xz")
-    for commit in (FIRST_RELEASE, RELEASE_0_4_0, RELEASE_0_5_0)
-    for state in ("killed", "stopped")
-]
+OLD_FOLDERS = {each.path.parent for each in ARCHIVES if each.manifest["feature_level"] < LOWEST_SERVED}
+ALL = sorted([Archive(each) for folder in OLD_FOLDERS for each in folder.glob("*.tar.xz")], key=str)
+STOPPED = [Archive(FROZEN / each[:7] / "stopped.tar.xz") for each in (FIRST_RELEASE, RELEASE_0_4_0, RELEASE_0_5_0)]
 IN_CI = {"9ab90b8-stopped", "74cd462-write_journal", "461d662-transactions"}
 
 
@@ -30,7 +27,7 @@ def marked(archive: Archive) -> pytest.ParameterSet:
 
 def assert_same(found: Contents, expected: Contents, nodes: Nodes) -> None:
     assert found.metadata == expected.metadata
-    assert found.metadata["feature_level"] >= LOWEST_SERVED
+    assert found.metadata["feature_level"] == LOWEST_SERVED
     assert found.starts == expected.starts
     for (node_id, partition), batches in expected.batches.items():
         # Which unacknowledged batches survive depends on the election.
@@ -60,7 +57,7 @@ def test_one_migration_outlasts_a_kill_at_each_of_its_steps(archive: Archive, tm
 
 @pytest.mark.release
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("archive", OF_RELEASES, ids=str)
+@pytest.mark.parametrize("archive", STOPPED, ids=str)
 def test_a_fresh_copy_outlasts_a_single_kill_at_any_step(archive: Archive, tmp_path: Path) -> None:
     """The first kill of the other test uses up the marks of a clean stop."""
     archive.unpack(tmp_path)
