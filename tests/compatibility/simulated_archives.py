@@ -145,7 +145,9 @@ class Migrating(World):
         found = Contents(metadata, {}, {})
         for node in self.nodes.values():
             files = node.disk.files()
-            assert not [path for path, _ in files if "-stray" in path or "-damaged" in path]
+            # A log whose creation was interrupted is set aside too, but has no records.
+            aside = [(path, inode) for path, inode in files if "-stray" in path or "-damaged" in path]
+            assert not [path for path, inode in aside if path.endswith(".log") and inode.content]
             for partition in node.partitions():
                 assert partition.offline is None, partition.offline
                 key, start = (node.node_id, str(partition)), partition.log.log_start_offset
