@@ -12,7 +12,6 @@ from raftkafka.cli.admin import with_admin
 from raftkafka.cli.options import bootstrap_option, cluster_options, node_option, timeout_option, warn_of_principal
 from raftkafka.cli.questions import confirm_deletion, yes_option
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.text_files import decode, wide_encoding
 from raftkafka.terminal.output import as_json, line, say, table
 
 
@@ -71,6 +70,8 @@ def delete(name: str, server_properties: str | None, bootstrap_server: str, time
 
 
 def _password(file: Path | None) -> str:
+    from raftkafka.model.text_files import wide_encoding
+
     if file is not None:
         password = _first_line(read_bounded(file, SECRETS), str(file))
     elif sys.stdin.isatty():
@@ -86,6 +87,8 @@ def _password(file: Path | None) -> str:
 
 
 def _first_line(content: bytes, source: str) -> str:
+    from raftkafka.model.text_files import decode
+
     try:
         password = decode(content).password()
     except ValueError as error:
