@@ -8,9 +8,7 @@ from datetime import UTC, datetime
 import click
 
 from raftkafka.model.quantities import milliseconds
-from raftkafka.text_formats.offsets_file import INT64_MAX, PARTITION_MAX, read_offsets, whole_number, write_offsets
-
-__all__ = ["Scope", "datetime_ms", "duration_ms", "read_offsets", "scope_of", "write_offsets"]
+from raftkafka.text_formats.offsets_file import INT64_MAX, PARTITION_MAX, whole_number
 
 Scope = list[tuple[str, list[int] | None]]
 """Topics, each with some of its partitions, or with None for all."""

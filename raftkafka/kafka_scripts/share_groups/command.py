@@ -179,7 +179,7 @@ async def _delete_offsets(admin: Admin, parsed: Parsed) -> int:
 
 async def _reset(admin: Admin, parsed: Parsed) -> int:
     from raftkafka.kafka_scripts.consumer_groups.tables import new_offsets
-    from raftkafka.text_formats.reset_scope import write_offsets
+    from raftkafka.text_formats.offsets_file import write_offsets
 
     name = parsed.needed("group")
     reset = reset_of(parsed, name)

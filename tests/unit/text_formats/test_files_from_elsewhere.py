@@ -13,6 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from raftkafka.client.types import TopicPartition
+from raftkafka.text_formats.offsets_file import read_offsets
 from raftkafka.text_formats.reassignments import (
     FormatError,
     as_file,
@@ -21,7 +22,7 @@ from raftkafka.text_formats.reassignments import (
     parse_partitions,
     parse_topics,
 )
-from raftkafka.text_formats.reset_scope import datetime_ms, duration_ms, read_offsets, scope_of
+from raftkafka.text_formats.reset_scope import datetime_ms, duration_ms, scope_of
 
 ID_MAX = (1 << 31) - 1
 OFFSET_MAX = (1 << 63) - 1

@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 
 from raftkafka.cli.main import main
 from raftkafka.client.types import TopicPartition
-from raftkafka.text_formats.offsets_file import FORMULA, print_offsets
-from raftkafka.text_formats.reset_scope import datetime_ms, duration_ms, read_offsets, scope_of, write_offsets
+from raftkafka.text_formats.offsets_file import FORMULA, print_offsets, read_offsets, write_offsets
+from raftkafka.text_formats.reset_scope import datetime_ms, duration_ms, scope_of
 from tests.support.paths import ROOT
 
 T0, T1 = TopicPartition("t", 0), TopicPartition("u", 12)
