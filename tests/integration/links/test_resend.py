@@ -20,8 +20,8 @@ LINES = [
 
 
 async def test_only_a_whole_file_is_resent_and_only_its_decided_records(shared_single, tmp_path):
-    async def resend(text, topic="resent", code=1):
-        (file := tmp_path / "left-behind.jsonl").write_text(text)
+    async def resend(text, topic="resent", code=1, encoding="utf-8"):
+        (file := tmp_path / "left-behind.jsonl").write_text(text, encoding)
         return await rk_async("link", "resend", file, "--topic", topic, servers=shared_single.bootstrap, code=code)
 
     await shared_single.create_topic("resent", partitions=2, message_timestamp_after_max_ms=str(2**62))
@@ -29,7 +29,7 @@ async def test_only_a_whole_file_is_resent_and_only_its_decided_records(shared_s
     assert "line 5: not JSON" in (await resend(text + '{"topic": "res')).stderr
     assert 'line 5 has no "topic"' in (await resend(text + '{"value": "v"}')).stderr
     assert "no decided record of the topic 'resend'" in (await resend(text, "resend")).stderr
-    done = await resend(text, code=0)
+    done = await resend(text, code=0, encoding="utf-16")
     assert (done.stdout, done.stderr) == ("resent: produced 2 records\n", "rk: left out 1 undecided record\n")
 
     read = await rk_async(
