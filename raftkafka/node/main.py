@@ -26,6 +26,7 @@ import uvloop
 from raftkafka._cgroups import memory_limit_bytes
 from raftkafka._input_files import SETTINGS, read_bounded
 from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.adapters.system.allocator import keep_large_buffers
 from raftkafka.adapters.system.journal import JournalHandler, goes_to_journal
 from raftkafka.adapters.system.log_format import EscapingFormatter, log_uncaught_errors, stderr_handler
 from raftkafka.adapters.system.service_manager import ServiceManager
@@ -111,6 +112,7 @@ def run_settings(settings: Settings, *, alongside: Alongside | None = None) -> i
         descriptors = raise_limit()
         settings = within_memory(within_limit(settings, descriptors), memory_limit_bytes())
         with as_only_broker(settings):
+            keep_large_buffers()
             uvloop.run(_run(settings, OsDisk(files_max=files_within(descriptors)), supervision, alongside))
     except RaftKafkaError as error:
         supervision.failed(str(error))

@@ -1,8 +1,17 @@
-"""Returns the free memory of the C library's allocator to the kernel. Layer 4."""
+"""Controls when the C library's allocator returns free memory to the kernel. Layer 4."""
 
 from __future__ import annotations
 
 import ctypes
+from typing import Final
+
+_LARGE_BUFFER_BYTES: Final = 5 << 20
+"""cramjam allocates two buffers of 4 MiB for each lz4 frame that declares such blocks, however small the frame is."""
+
+
+def keep_large_buffers() -> None:
+    """glibc keeps twice as much free memory as the largest buffer that it has unmapped (mallopt(3)), so unmap one."""
+    bytes(_LARGE_BUFFER_BYTES)
 
 
 def release_free_memory() -> None:
