@@ -52,7 +52,7 @@ def test_a_rolling_upgrade_ends_with_the_level_and_an_old_node_stops_with_one_li
             await raise_level(world, NEW.highest)
         # The current controller may be the old node itself.
         assert refused.value.code is ErrorCode.FEATURE_UPDATE_FAILED
-        assert f"knows the levels {OLD}, not {NEW.highest}" in refused.value.message
+        assert f"to {OLD.highest}, not {NEW.highest}" in refused.value.message
         await upgrade(world, last, NEW)
         levels.append(await raise_level(world, NEW.highest))
         nodes = world.nodes.values()

@@ -74,7 +74,7 @@ def test_a_manual_assignment(cluster):
     topic = cluster.image.topic_by_name("a")
     assert [each.replicas for each in topic.partitions] == [(3, 1), (2, 3)]
     assert [each.leader for each in topic.partitions] == [3, 2]
-    assert topic.configs == {"retention.ms": "7"}
+    assert topic.configs == {"retention.ms": "7", "remote.storage.enable": "false"}
 
 
 def test_validate_only_changes_nothing(cluster):
