@@ -15,7 +15,6 @@ from typing import Any, Final
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, rsa
-from jwt.utils import base64url_decode, base64url_encode
 
 from raftkafka.model.frozen import frozen
 from raftkafka.model.text_files import decode
@@ -90,6 +89,11 @@ def candidates(keys: Sequence[IssuerKey], header: Mapping[str, Any]) -> list[Iss
     return [key for key in found if algorithm in key.algorithms][:CANDIDATES_MAX]
 
 
+def base64url_decode(text: str) -> bytes:
+    """JOSE leaves out the padding (RFC 7515, section 2). Raises ValueError."""
+    return base64.urlsafe_b64decode((text + "=" * (-len(text) % 4)).encode())
+
+
 def _is_for_signatures(members: Mapping[str, Any]) -> bool:
     operations = members.get("key_ops")
     return members.get("use") in (None, "sig") and (operations is None or "verify" in list(operations))
@@ -103,7 +107,8 @@ def _issuer_key(members: Mapping[str, Any]) -> IssuerKey:
         if _certifies_another_key(certificate, public):
             raise ValueError("the certificate is that of another key")
         for name, digest in _THUMBPRINTS.items():
-            thumbprints.setdefault(name, base64url_encode(hashlib.new(digest, certificate).digest()).decode())
+            thumbprint = base64.urlsafe_b64encode(hashlib.new(digest, certificate).digest())
+            thumbprints.setdefault(name, thumbprint.decode().rstrip("="))
     return IssuerKey(
         public=public,
         kind=members["kty"],

@@ -11,11 +11,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 import jwt
-from jwt.utils import base64url_decode
 
 from raftkafka.model.errors import LoginRefusedError
 from raftkafka.model.frozen import frozen
-from raftkafka.security.key_sets import IssuerKey, candidates
+from raftkafka.security.key_sets import IssuerKey, base64url_decode, candidates
 from raftkafka.settings.sasl import OAuthSettings
 
 _SECONDS_MAX: Final = (1 << 63) // 1000
