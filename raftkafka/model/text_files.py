@@ -45,16 +45,21 @@ class TextFile:
         return line
 
     def checked(self, comments: tuple[str, ...]) -> str:
-        """The text. Raises ValueError for a misread line, unless it begins as one of `comments`."""
-        lines = _LINE_END.split(self.text) if self.is_guessed(self.text) else ()
-        for number, (before, line) in enumerate(pairwise(["", *lines]), 1):
-            is_comment = line.lstrip().startswith(comments) and not before.endswith("\\")
+        """The text, with each line decoded by itself, so that a stray byte changes no other line.
+
+        Raises ValueError for a misread line, unless it begins as one of `comments`.
+        """
+        if not self.is_guessed(self.text):
+            return self.text
+        lines = [each.decode(self.encoding) for each in self.text.encode(self.encoding).splitlines(keepends=True)]
+        for index, (before, line) in enumerate(pairwise(["", *lines])):
+            is_comment = line.lstrip().startswith(comments) and not before.rstrip("\r\n").endswith("\\")
             if _MISREAD.search(line) and not is_comment:
-                foreign = self.first_foreign_line()
-                raise ValueError(
-                    f"is not UTF-8 in line {foreign}, and not ISO 8859-1 in line {number}: save it as UTF-8"
-                )
-        return self.text
+                alone = decode(line.encode(self.encoding))
+                if alone.encoding != "utf-8":
+                    raise ValueError(f"is neither UTF-8 nor ISO 8859-1 in line {index + 1}: save it as UTF-8")
+                lines[index] = alone.text
+        return "".join(lines)
 
 
 def decode(content: bytes) -> TextFile:

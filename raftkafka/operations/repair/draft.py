@@ -11,7 +11,7 @@ from typing import Final
 from raftkafka.model.frozen import frozen
 from raftkafka.model.text_files import decode
 from raftkafka.settings.files.hiding import HIDDEN, may_show
-from raftkafka.settings.files.properties import Property, escaped, scan
+from raftkafka.settings.files.properties import COMMENTS, Property, escaped, scan
 from raftkafka.settings.files.recognition import check_node_file
 
 _LINE: Final = re.compile(r"[^\r\n]*(?:\r\n|\r|\n|$)")
@@ -33,10 +33,10 @@ class Draft:
         self.name = name
         try:
             self._file = decode(content)
-            check_node_file(self._file.text)
+            self.original = self.text = self._file.checked(COMMENTS)
+            check_node_file(self.text)
         except ValueError as error:
             raise ValueError(f"{name} {error}") from error
-        self.original = self.text = self._file.text
         self._why: dict[str, tuple[str, list[str]]] = {}
         self._lines = {each.key: each.line for each in scan(self.text)[0]}
 
@@ -55,7 +55,8 @@ class Draft:
 
     @property
     def content(self) -> bytes:
-        return self._file.mark + self.text.encode(self._file.encoding)
+        is_mixed = self.original != self._file.text
+        return self._file.mark + self.text.encode("utf-8" if is_mixed else self._file.encoding)
 
     def value(self, *keys: str) -> str | None:
         """The value of the first of these keys that the file has."""

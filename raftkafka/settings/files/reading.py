@@ -203,7 +203,8 @@ class Reading:
             return None
 
     def _collect(self, file: TextFile) -> None:
-        properties, malformed = scan(file.text)
+        checked = file.checked(COMMENTS)
+        properties, malformed = scan(checked)
         lines = natural_lines(file.text) if file.is_guessed(file.text) else []
         for line in malformed:
             self._findings.append(Finding(file=self._source, line=line.line, level=Level.ERROR, text=line.problem))
@@ -214,7 +215,7 @@ class Reading:
                 text = f"'{found.key}' is also set on line {earlier.line}; the later value applies"
                 self._findings.append(Finding(file=self._source, line=found.line, level=Level.NOTE, text=text))
             self.found[found.key] = found
-            if file.is_guessed("".join(lines[found.line - 1 : found.last_line])):
+            if any(file.is_guessed(each) and each in checked for each in lines[found.line - 1 : found.last_line]):
                 shown = repr(found.value) if may_show(found.key, found.value) else "the value"
                 text = (
                     f"{found.key}: {shown} is read as ISO 8859-1, as Java does; save the file as UTF-8 if that is wrong"

@@ -33,17 +33,21 @@ def test_no_declaration_and_no_detector_changes_the_result(encoding: str) -> Non
 
 @pytest.mark.parametrize("mark", [b"", b"\xef\xbb\xbf"])
 @pytest.mark.parametrize(
-    ("content", "lines"),
+    ("content", "text"),
     [
-        ("a=/données\n".encode() + b"# \xe9\n", (2, 1)),
-        ("a=café ".encode() + b"caf\xe9", (1, 1)),
-        (b"# \xe9\r" + "a=\\\r#é".encode(), (1, 3)),
-        ("\na=5€".encode("cp1252"), (2, 2)),
+        ("a=/données\n".encode() + b"# \xe9\n", "a=/données\n# é\n"),
+        (b"a=\xe9\r\n" + "b=기간".encode(), "a=é\r\nb=기간"),
+        (b"# \xe9\r" + "a=\\\r#é".encode(), "# é\ra=\\\r#é"),
     ],
 )
-def test_a_line_that_would_be_misread_is_refused(mark: bytes, content: bytes, lines: tuple[int, int]) -> None:
-    with pytest.raises(ValueError, match="not UTF-8 in line {}, and not ISO 8859-1 in line {}:".format(*lines)):
-        text_of(mark + content, comments=("#",))
+def test_a_stray_byte_changes_no_other_line(mark: bytes, content: bytes, text: str) -> None:
+    assert text_of(mark + content, comments=("#",)) == text
+
+
+@pytest.mark.parametrize("content", ["\na=café ".encode() + b"caf\xe9", "\na=5€".encode("cp1252")])
+def test_a_line_that_would_be_misread_is_refused(content: bytes) -> None:
+    with pytest.raises(ValueError, match="neither UTF-8 nor ISO 8859-1 in line 2:"):
+        text_of(content, comments=("#",))
 
 
 @pytest.mark.parametrize("rest", [b"", b"\r\nmore", b"\rmore", b"\n\xe9"])
@@ -60,7 +64,7 @@ def test_a_password_is_never_guessed(content: bytes) -> None:
 def test_only_comments_may_have_any_bytes() -> None:
     content = "# durée\n".encode() + " # 5€\na=é".encode("cp1252")
     assert text_of(content, comments=("#",)).endswith("\na=é")
-    with pytest.raises(ValueError, match="not ISO 8859-1 in line 1"):
+    with pytest.raises(ValueError, match="nor ISO 8859-1 in line 2"):
         text_of(content)
 
 

@@ -176,9 +176,9 @@ def test_a_value_that_may_be_another_text_gets_a_note() -> None:
     assert loaded.notes[0].startswith("server.properties:1: broker.rack: 'é' is read as ISO 8859-1")
 
 
-def test_a_value_that_a_stray_byte_would_change_is_refused() -> None:
-    with pytest.raises(ConfigurationError, match=r"is not UTF-8 in line 2, and not ISO 8859-1 in line 1"):
-        load("log.dirs=/données\n".encode() + b"# \xe9\n", source="server.properties")
+def test_a_stray_byte_changes_no_other_value() -> None:
+    loaded = load("broker.rack=région\n".encode() + b"# \xe9\n", source="server.properties")
+    assert (loaded.settings.rack, loaded.notes) == ("région", ())
 
 
 def test_comments_may_mix_encodings() -> None:
