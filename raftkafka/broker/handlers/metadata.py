@@ -70,6 +70,10 @@ class MetadataHandler:
         self, context: RequestContext, request: api.Metadata
     ) -> api.MetadataResponse | Awaitable[api.MetadataResponse]:
         """May pause."""
+        if request.topics == () and self._is_migrating():
+            # A client asks this to find a responsive node, also for `rk cluster status`. No broker serves yet.
+            cluster_id = self._store.image.cluster_id
+            return api.MetadataResponse(brokers=(), cluster_id=cluster_id, controller_id=NO_NODE, topics=())
         self._check_joined()
         may_create = request.allow_auto_topic_creation and self._auto_create_topics
         if may_create and request.topics and (missing := _missing(self._store.image, request.topics)):
