@@ -189,7 +189,7 @@ def test_the_jaas_file_of_kafka_opts_serves_if_the_properties_name_no_user(monke
         (f"{LOGIN}ssl.truststore.password=\\usecret", "c:3: malformed escape"),
         (f"{TOKENS}sasl.oauthbearer.assertion.file=a", "c:3: sasl.oauthbearer.assertion.file: is not supported"),
         (f"{TOKENS}sasl.jaas.config=M required extension_pool=a;", "c:3: .* extensions"),
-        ("a=1\0\n", "c: the file is damaged"),
+        ("a=1\0\n", "c: the file is no text file"),
     ],
 )
 def test_what_cannot_be_applied_is_refused_with_its_line_and_without_secrets(text, message):
