@@ -126,12 +126,7 @@ class Rounds:
 
     async def live_objects(self) -> LiveObjects:
         """What the garbage collection must keep. Raises StoreError, or ApiError while that is unknown."""
-        store = self._context.store
-        # A new cluster gets its id just after its first election.
-        await store.wait_for(lambda image: bool(image.cluster_id), timeout_s=RETRY_S)
-        image = store.image
-        if not image.cluster_id:
-            return "the cluster is starting"
+        image = self._context.store.image
         if self._needs_loading(image):
             raise ApiError(ErrorCode.NOT_CONTROLLER, "the backup is not loaded")
         prefix = self._objects.prefix()
