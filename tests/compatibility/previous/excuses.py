@@ -20,7 +20,16 @@ class Kind(Enum):
 Excuses = Mapping[str, tuple[Kind, str]]
 """A key is a file, a test, or a test with its parameters. Everything that it covers must fail."""
 
-EXCUSES: Final[Excuses] = {}
+EXCUSES: Final[Excuses] = {
+    "tests/manual/runbooks/test_history_page.py": (
+        Kind.STRICTER,
+        "the tests let emptied voters found a second cluster, which needs cluster.found.again",
+    ),
+    "tests/manual/runbooks/test_planned_pages.py::test_another_version_and_back_while_records_come_in": (
+        Kind.INTERNALS,
+        "the test makes its old version by editing the source down to feature level 3, at which no node serves",
+    ),
+}
 
 
 def complaints(has_failed: Mapping[str, bool], excuses: Excuses, *, elsewhere: Collection[str]) -> Iterator[str]:
