@@ -19,6 +19,8 @@ from tests.support.simulated.disk import Directory, Inode, ProcessDisk
 from tests.support.simulated.loop import Incarnation
 from tests.support.stores.memory_store import MemoryStore
 
+LEADER: Final = 0
+"""Stands for the id of a partition's leader."""
 NEVER_MS: Final = 1 << 40
 PATIENCE_S: Final = 30.0
 """In simulated time."""
@@ -146,14 +148,16 @@ class Migrating(World):
         for node in self.nodes.values():
             files = node.disk.files()
             # A log whose creation was interrupted is set aside too, but has no records.
-            aside = [(path, inode) for path, inode in files if "-stray" in path or "-damaged" in path]
-            assert not [path for path, inode in aside if path.endswith(".log") and inode.content]
+            aside = [path for path, inode in files if re.search(r"-(stray|damaged)/.*\.log$", path) and inode.content]
             for partition in node.partitions():
                 assert partition.offline is None, partition.offline
+                assert not [path for path in aside if f"/{partition}." in path], "the replica was copied again"
                 key, start = (node.node_id, str(partition)), partition.log.log_start_offset
                 segments = [inode for path, inode in files if path.endswith(".log") and f"/{partition}/" in path]
                 found.starts[key] = start
                 found.batches[key] = list(self._old_batches(segments, start))
+                if image.partition(partition.topic_partition).leader == node.node_id:
+                    found.starts[LEADER, key[1]], found.batches[LEADER, key[1]] = start, found.batches[key]
         return found
 
     def _old_batches(self, segments: Sequence[Inode], start: int) -> Iterator[bytes]:

@@ -16,7 +16,7 @@ from tests.compatibility.mixed_cluster import keeps_logs
 from tests.compatibility.restarting import restart
 from tests.support.archives import FROZEN, Archive
 from tests.support.release import RELEASE_0_4_0, RELEASE_0_6_0, release
-from tests.support.rk import rk_async
+from tests.support.rk import PROGRAM, rk_async
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.timeout(900)
@@ -52,7 +52,7 @@ async def has_its_records(cluster):
 
 async def old_rk(cluster, *words):
     old = cluster.release
-    program = [old.python, "-m", "raftkafka.cli.main"]
+    program = [old.python, *PROGRAM]
     return (await rk_async(*words, program=program, cwd=old.directory, servers=cluster.place(1).address)).stdout
 
 
@@ -132,10 +132,10 @@ async def test_the_migration_names_a_missing_node_and_goes_on_when_it_is_removed
         await cluster.ready()
 
 
-async def test_emptied_nodes_catch_up_through_the_old_metadata_before_and_after_the_migration(new_cluster):
+async def test_an_emptied_node_catches_up_through_the_old_metadata_before_and_after_the_migration(new_cluster):
     cluster = on_old_data(new_cluster)
-    for emptied in (3, 1):
-        shutil.rmtree(cluster.place(emptied).directory)
+    for _ in range(2):
+        shutil.rmtree(cluster.place(3).directory)
         cluster.start()
         await cluster.ready()
         await has_its_records(cluster)

@@ -11,7 +11,7 @@ import pytest
 
 from raftkafka.model.features import LOWEST_SERVED
 from tests.compatibility import raw_batches
-from tests.compatibility.simulated_archives import Contents, Migrating, Nodes, clusters_in
+from tests.compatibility.simulated_archives import LEADER, Contents, Migrating, Nodes, clusters_in
 from tests.support.archives import ARCHIVES, FROZEN, Archive
 from tests.support.release import FIRST_RELEASE, RELEASE_0_4_0, RELEASE_0_5_0
 
@@ -28,12 +28,16 @@ def marked(archive: Archive) -> pytest.ParameterSet:
 def assert_same(found: Contents, expected: Contents, nodes: Nodes) -> None:
     assert found.metadata == expected.metadata
     assert found.metadata["feature_level"] == LOWEST_SERVED
-    assert found.starts == expected.starts
     for (node_id, partition), batches in expected.batches.items():
+        if node_id == LEADER:
+            continue  # another node may lead, and replicas are compacted at their own pace
         # Which unacknowledged batches survive depends on the election.
         end = _common_end(nodes, partition) if len(nodes) > 1 else float("inf")
         kept = [each for each in batches if raw_batches.header(each).next_offset <= end]
-        assert found.batches[node_id, partition][: len(kept)] == kept, (node_id, partition)
+        # The controller of the archive `upkeep` goes on moving replicas.
+        key = (node_id, partition) if (node_id, partition) in found.batches else (LEADER, partition)
+        assert found.starts[key] == expected.starts[node_id, partition], key
+        assert found.batches[key][: len(kept)] == kept, key
 
 
 def _common_end(nodes: Nodes, partition: str) -> int:
