@@ -101,7 +101,8 @@ async def test_lint_reports_what_changes_and_the_former_spellings_keep_matching(
     cluster = named.cluster
     try:
         cluster.start()
-        await cluster.ready()
+        for node_id in cluster.node_ids:  # release 0.2.0 has another path for its health
+            await cluster.logged(node_id, "is ready")
         async with Admin(cluster.bootstrap) as admin:
             await admin.create_acls([*KEPT, *CHANGED, *IDLE])
 
