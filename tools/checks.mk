@@ -74,7 +74,7 @@ test-alerts: $(VENV)/.installed-test ## each alert fires and resolves on a broke
 test-runbooks: $(VENV)/.installed-test jars-kafka-4.4 jars-mirror-4.3 ## every command of the runbooks, on real nodes
 	$(call pytest,tests/manual/runbooks,$(PARALLEL))
 
-test-upgrade: $(VENV)/.installed-test ## rolling upgrades from earlier releases, and back
+test-upgrade: $(VENV)/.installed-test ## a rolling upgrade from the previous release, and back
 	$(call pytest,tests/compatibility/test_upgrade*.py)
 
 # TRANSCRIPT=file records the run.

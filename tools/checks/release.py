@@ -39,6 +39,8 @@ OWN_PARTS = with_pytest(
         _integration("clusters", "balancing lifecycle links raft replication"),
         Part("integration", tests="integration"),
         Part("other-tests", tests="."),
+        Part("frozen", tests="compatibility/test_frozen*.py"),
+        Part("migration", tests="compatibility/test_migration*.py"),
         Part("endings", tests="integration/client/endings"),
         Part("stores", tests="integration/stores", needs=".tools/stores"),
         Part("ceph", tests="integration/stores/test_ceph.py"),

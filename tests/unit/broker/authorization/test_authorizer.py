@@ -190,7 +190,7 @@ def test_authorized_operations_are_kafkas_bits_and_those_of_the_cluster_need_des
 async def test_a_kafka_client_resolves_names_and_addresses_as_the_store_does(world):
     world.start_brokers(1)
     topic_id, names = world.create(FIRST, 1).topic_id, CallerNames(world.store, None, ANN)
-    assert (names.topic_id(FIRST), names.topic_name(topic_id), names.feature_level) == (topic_id, FIRST, 1)
+    assert (names.topic_id(FIRST), names.topic_name(topic_id), names.feature_level) == (topic_id, FIRST, 17)
     assert names.address(1, "PLAINTEXT") == ("127.0.0.1", 9_001, "rack1")
 
 
