@@ -143,11 +143,8 @@ def _what_is_left(known: Broker | None, command: commands.RegisterBroker) -> Cal
     """The state of each log of a broker that has started again."""
     if known is None:
         return lambda _: Log.GONE
-    # A clean shutdown in an earlier epoch means that an old copy of the disk was restored.
-    clean = command.previous_broker_epoch == known.epoch
-    kept = clean or (command.previous_broker_epoch == NO_BROKER_EPOCH and command.logs_synced)
-    there = Log.INTACT if kept else Log.DOUBTFUL
-    if set(known.directories) <= set(command.directories):
+    there = Log.INTACT if known.has_kept_records(command.previous_broker_epoch, command.logs_synced) else Log.DOUBTFUL
+    if known.has_kept_directories(command.directories):
         return lambda _: there
     held = {TopicIdPartition(logs.topic_id, each) for logs in command.held or () for each in sliced(logs.partitions)}
     return lambda key: there if key in held else Log.GONE

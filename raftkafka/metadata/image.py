@@ -29,6 +29,7 @@ from raftkafka.model.backup import NO_BACKUP, Backup
 from raftkafka.model.features import LOWEST_SERVED, SUPPORTED, FeatureRange
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import (
+    NO_BROKER_EPOCH,
     NO_NODE,
     NO_PRODUCER_ID,
     BrokerEpoch,
@@ -145,6 +146,15 @@ class Broker:
     def active(self) -> bool:
         """May lead, join an ISR, and take new replicas."""
         return not self.fenced and not self.in_controlled_shutdown
+
+    def has_kept_directories(self, directories: tuple[DirectoryId, ...]) -> bool:
+        """Whether the broker, which starts again with these log directories, has all those of this registration."""
+        return set(self.directories) <= set(directories)
+
+    def has_kept_records(self, previous_epoch: BrokerEpoch, logs_synced: bool) -> bool:
+        """Whether the logs that the broker finds at its next start have all that it has reported."""
+        # A clean shutdown in an earlier epoch means that an old copy of the disk was restored.
+        return previous_epoch == self.epoch or (previous_epoch == NO_BROKER_EPOCH and logs_synced)
 
     def endpoint(self, listener: str) -> ListenerEndpoint | None:
         """The advertised endpoint of that name."""

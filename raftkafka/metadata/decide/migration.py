@@ -47,7 +47,9 @@ def decide_migration(
     commands: list[Command] = [_stand_in(image.brokers[each]) for each in missing]
     index = RaftIndex(max((each.epoch for each in image.brokers.values()), default=0) + 1)
     working = apply_all(image, index, tuple(commands)).image
-    for node_id in sorted(present.keys() & image.members().keys()):
+    # The last replicas to leave an ISR stay eligible, so the nodes with the best logs come last.
+    returning = sorted(present.keys() & image.members().keys())
+    for node_id in sorted(returning, key=lambda each: _what_is_kept(image.brokers[each], present[each])):
         if why_not_migrate(working, present[node_id]) is not None:
             return unchanged
         registration = _registration(working, present[node_id])
@@ -66,6 +68,11 @@ def is_at_its_address(image: Image, request: BrokerRegistration) -> bool:
 def decide_new_address(image: Image, leader: BrokerRegistration) -> Decision[UpdateFeaturesResponse]:
     """Register a leader that has moved ahead of the other nodes, which cannot reach it otherwise. May pause."""
     return Decision(commands=_registration(image, leader) if image.awaits_migration else (), respond=_level_of)
+
+
+def _what_is_kept(known: Broker, request: BrokerRegistration) -> tuple[bool, bool]:
+    has_records = known.has_kept_records(request.previous_broker_epoch, request.logs_synced)
+    return known.has_kept_directories(request.directories), has_records
 
 
 def _registration(image: Image, request: BrokerRegistration) -> tuple[Command, ...]:

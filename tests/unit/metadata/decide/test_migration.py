@@ -88,3 +88,26 @@ def test_a_node_that_is_given_up_leads_nothing_but_keeps_its_only_copies(old):
     old.start(3)
     assert old.partition("alone").leader == 3
     assert not old.partition("alone").emptied
+
+
+@pytest.mark.parametrize("least", [1, 2])
+@pytest.mark.parametrize("whole", [1, 2, 3])
+@pytest.mark.parametrize("loss", [{"directories": (b"an empty disk...",)}, {"logs_synced": False}])
+def test_the_only_whole_log_leads_whichever_node_has_it(old, least, whole, loss):
+    old.defaults(min_insync_replicas=least)
+    nodes = {key: each if key == whole else replace(each, **loss) for key, each in present(old, 1, 2, 3).items()}
+    old.apply(*decide_migration(old.image, nodes).commands)
+    for node_id in nodes:
+        old.unfence(node_id)
+    assert old.partition("shared").leader == whole
+
+
+@pytest.mark.parametrize("emptied", [1, 2])
+def test_a_doubtful_log_leads_if_the_other_one_is_gone(old, emptied):
+    old.create("pair", (1, 2))
+    nodes = {key: replace(each, logs_synced=False) for key, each in present(old, 1, 2, 3).items()}
+    nodes[emptied] = replace(nodes[emptied], directories=(b"an empty disk...",))
+    old.apply(*decide_migration(old.image, nodes).commands)
+    for node_id in nodes:
+        old.unfence(node_id)
+    assert old.partition("pair").leader == 3 - emptied
