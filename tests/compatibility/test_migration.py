@@ -9,12 +9,15 @@ import shutil
 import pytest
 
 from raftkafka.client import Admin, ApiError, Producer
+from raftkafka.client.connection.connection import Connection
+from raftkafka.model.api.upkeep import AlterUpkeep, DescribeUpkeep, UpkeepAction
 from raftkafka.model.features import LOWEST_SERVED, NO_ROLLING_UPGRADE
 from tests.compatibility.contents import logs
 from tests.compatibility.fill import PROPERTIES
 from tests.compatibility.mixed_cluster import keeps_logs
 from tests.compatibility.restarting import restart
 from tests.support.archives import FROZEN, Archive
+from tests.support.nodes.security import Security
 from tests.support.release import RELEASE_0_4_0, RELEASE_0_6_0, release
 from tests.support.rk import PROGRAM, rk_async
 from tests.support.waiting import eventually
@@ -117,7 +120,9 @@ async def test_the_migration_names_a_missing_node_and_goes_on_when_it_is_removed
     async with Admin(cluster.bootstrap, default_api_timeout_ms=500) as admin:
         with pytest.raises(ApiError):
             await admin.list_topics()
-    assert "also waits for node 3" in (await rk_async("cluster", "remove", 2, servers=cluster.bootstrap, code=1)).stderr
+    refusal = (await rk_async("cluster", "remove", 2, servers=cluster.bootstrap, code=1)).stderr
+    assert "also waits for node 3" in refusal
+    assert "first migrates" not in refusal
     await rk_async("cluster", "remove", 3, "--dry-run", servers=cluster.bootstrap)
     assert (await status(cluster, 1))["feature_level"] == OLD_LEVEL
 
@@ -130,6 +135,26 @@ async def test_the_migration_names_a_missing_node_and_goes_on_when_it_is_removed
     with keeps_logs(cluster, 3):
         cluster.start(3)
         await cluster.ready()
+
+
+@pytest.mark.release
+async def test_a_client_without_rights_can_neither_see_nor_force_the_migration(new_cluster):
+    async def is_refused(node_id, request):
+        connection = await Connection.open(cluster.host(), cluster.place(node_id).ports.client, client_id="anonymous")
+        try:
+            with pytest.raises(ApiError, match="has not read the metadata yet"):
+                await connection.request(request)
+        finally:
+            connection.abort()
+
+    cluster = on_old_data(new_cluster, security=Security(protocol="PLAINTEXT"))
+    cluster.start(1, 2)
+    for node_id in (1, 2):  # one of them leads, and the other would forward
+        await says(cluster, node_id, "waits for node 3 ")
+    requests = (DescribeUpkeep(), AlterUpkeep(action=UpkeepAction.REMOVE, node_ids=(3,)))
+    await asyncio.gather(*[is_refused(node_id, request) for node_id in (1, 2) for request in requests])
+    async with cluster.security.admin() as admin:
+        assert (await admin.describe_cluster()).feature_level == OLD_LEVEL
 
 
 async def test_an_emptied_node_catches_up_through_the_old_metadata_before_and_after_the_migration(new_cluster):

@@ -172,10 +172,10 @@ class Removal(_Departure):
         """A removed node that is started again registers again, which does not undo its removal."""
 
     async def start(self, admin: Admin, *, throttled_rate: int, validate_only: bool) -> AlterUpkeepResponse | None:
-        if not validate_only and (await admin.describe_cluster()).awaits_migration:
-            say(f"the cluster first migrates without {named(self.node_ids)}, and stays migrated if the removal fails")
         while await self._has_brokers(admin):
             try:
+                if not validate_only:
+                    await self._announce_migration(admin)
                 return await admin.remove_brokers(
                     self.node_ids, throttled_rate=throttled_rate, validate_only=validate_only
                 )
@@ -184,6 +184,12 @@ class Removal(_Departure):
                 if not self._if_exists or error.code is not ErrorCode.BROKER_ID_NOT_REGISTERED:
                     raise
         return None
+
+    async def _announce_migration(self, admin: Admin) -> None:
+        """A refusal comes first, because the notice would make it look as if the cluster had migrated."""
+        if (await admin.describe_cluster()).awaits_migration:
+            await admin.remove_brokers(self.node_ids, validate_only=True)
+            say(f"the cluster first migrates without {named(self.node_ids)}, and stays migrated if the removal fails")
 
     async def cancel(self, admin: Admin) -> State:
         return await super().cancel(admin) if await self._has_brokers(admin) else State.UNNEEDED
