@@ -34,11 +34,13 @@ class Service:
         shown = _show(self._unit)
         is_running, serving = shown["ActiveState"] == "active", _SERVING.fullmatch(shown["StatusText"])
         has_old_files = self._outdated.exists() and self._outdated.read_text() == shown["InvocationID"]
+        build = _build_of(shown["MainPID"]) if is_running else ""
         return {
+            "running_build": build,
             "is_running": is_running,
             "is_serving": is_running and serving is not None,
             "is_ready": is_running and serving is not None and not serving["missing"],
-            "is_outdated": is_running and (has_old_files or _build_of(shown["MainPID"]) != installed_build()),
+            "is_outdated": is_running and (has_old_files or build != installed_build()),
         }
 
     def mark_outdated(self) -> None:

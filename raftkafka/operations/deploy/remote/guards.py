@@ -44,8 +44,8 @@ def check_directory(directory: Path, draft: Draft, hosts: Sequence[Host]) -> Non
 
 def check_level(hosts: Sequence[Host], status: Mapping[str, Any] | None) -> None:
     """Raises ConfigurationError. Nodes that are all stopped start together, and migrate if they must."""
-    # The oldest releases cannot be asked for their status with the cluster secret.
-    runs_old_release = any(host.facts.is_running and _BEFORE_0_6_0.match(host.facts.build) for host in hosts)
+    # Such nodes may give no status: an `rk` of this release refuses them.
+    runs_old_release = any(_BEFORE_0_6_0.match(host.facts.running_build) for host in hosts)
     if runs_old_release or (status is not None and status["feature_level"] < LOWEST_SERVED):
         raise ConfigurationError(f"nothing was changed: {NO_ROLLING_UPGRADE}")
 

@@ -37,6 +37,8 @@ class Facts:
     user_id: int | None
     build: str
     builds: Sequence[str]
+    running_build: str
+    """That of the node's process, or empty. The machine may have a newer `build` already."""
     is_running: bool
     is_serving: bool
     is_ready: bool

@@ -12,7 +12,7 @@ from raftkafka.operations.deploy.remote.plan import Work
 from raftkafka.operations.deploy.remote.session import Finished, HostError
 
 SERVING = {"is_running": True, "is_serving": True, "is_ready": True, "is_outdated": False}
-DOWN = dict.fromkeys(SERVING, False)
+DOWN = {**dict.fromkeys(SERVING, False), "running_build": ""}
 EMPTY = {**DOWN, "record": {}, "files": {}, "has_data": False}
 _USUAL = Facts(
     record={"deployment": "shop", "revision": 1, "node_id": 1},
@@ -25,6 +25,7 @@ _USUAL = Facts(
     user_id=592,
     build="1",
     builds=("1",),
+    running_build="1",
     **SERVING,
 )
 

@@ -20,7 +20,7 @@ UNFOUNDED = {"has_data": False, "may_found": True}
 def test_a_cluster_below_level_17_is_not_rolled_but_may_start_after_a_full_stop(build, status):
     hosts = Site().hosts
     guards.check_level(hosts, {"feature_level": 17})
-    hosts[1].change(build=build)
+    hosts[1].change(build="0.7.0-a", running_build=build)
     with pytest.raises(ConfigurationError, match=r"nothing was changed.*release 0\.6\.0.*copy their disks"):
         guards.check_level(hosts, status)
     hosts[1].change(**DOWN)
