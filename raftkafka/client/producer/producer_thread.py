@@ -17,11 +17,11 @@ from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Callable, Coroutine, Mapping
 from concurrent.futures import Future, InvalidStateError
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from contextvars import Context
 from datetime import datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
+from typing import Any, Final, NamedTuple, cast
 
 from raftkafka.client.outputs import AT_WORK, WATCHING, Outputs, outputs_here
 from raftkafka.client.producer.due_times import Delay
@@ -48,29 +48,8 @@ _NO_OUTPUTS: Final[Mapping[Outputs, int]] = {}
 Given = tuple[bytes | None, bytes | None, int | None, Headers, Delay | None, datetime | None]
 """The key, value, timestamp, headers, `delay` and `at` of a record, not yet checked."""
 
-if TYPE_CHECKING:
-    _Base = selectors.PollSelector
-else:
-    _Base = getattr(selectors, "PollSelector", selectors.SelectSelector)
-
-
-class _Selector(_Base):
-    """It does not use epoll, whose instance a forked child shares: the child could take the parent's sockets out of it."""
-
-    _others: asyncio.AbstractEventLoop | None = None
-
-    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        """Under gevent, the thread is a greenlet. The greenlets that run meanwhile must not take its loop for theirs.
-
-        asyncio exports these two functions for event loops, and has no other way to change the running loop.
-        """
-        ours = asyncio._get_running_loop()  # noqa: TID251
-        asyncio._set_running_loop(self._others)
-        try:
-            return super().select(timeout)
-        finally:
-            self._others = asyncio._get_running_loop()  # noqa: TID251
-            asyncio._set_running_loop(ours)
+_Selector: Final = getattr(selectors, "PollSelector", selectors.SelectSelector)
+"""It does not use epoll, whose instance a forked child shares: the child could take the parent's sockets out of it."""
 
 
 class _Record(NamedTuple):
@@ -121,6 +100,7 @@ class ProducerThread:
         self._last_flush: tuple[int, Future[None]] | None = None
         self._warnings = LimitedLog(_log)
         self._pid = os.getpid()
+        self._creator = threading.get_native_id()
         self._stopping = asyncio.Event()
         self._main = self._loop.create_task(self._serve(), context=Context())
         self._thread = threading.Thread(target=self._run, name="raftkafka-producer", daemon=True)
@@ -283,9 +263,10 @@ class ProducerThread:
         self.losses.share_this_thread()
         loop = self._loop
         try:
-            loop.run_until_complete(self._main)
-            if submitted := asyncio.all_tasks(loop):
-                loop.run_until_complete(asyncio.wait(submitted))
+            with self._own_running_loop():
+                loop.run_until_complete(self._main)
+                if submitted := asyncio.all_tasks(loop):
+                    loop.run_until_complete(asyncio.wait(submitted))
         finally:
             loop.close()
             self._has_ended = True
@@ -294,6 +275,14 @@ class ProducerThread:
             self.log_relay.close()
             self.log_relay.drain()
             self._on_end(self)
+
+    def _own_running_loop(self) -> AbstractContextManager[None]:
+        """Under gevent, this thread is a greenlet in the thread of its creator."""
+        if threading.get_native_id() != self._creator:
+            return nullcontext()
+        from raftkafka.client.producer.greenlet_loops import own_running_loop
+
+        return own_running_loop()
 
     async def _serve(self) -> None:
         await self._producer.start()

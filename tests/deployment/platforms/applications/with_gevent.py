@@ -52,6 +52,29 @@ def test_blocking_producers_share_the_thread_with_other_event_loops(pytester):
     run(pytester).assert_outcomes(passed=1)
 
 
+def test_a_blocking_producer_keeps_its_loop_when_it_looks_up_a_name_or_waits_in_a_callback(pytester):
+    pytester.makeconftest(PATCH)
+    pytester.makepyfile("""
+        import gevent, gevent.event
+        from raftkafka.client import BlockingProducer
+        def send(bootstrap, topic):
+            with BlockingProducer(bootstrap.replace("127.0.0.1", "localhost")) as producer:
+                return producer.send_and_wait(topic, b"x").offset
+        def test_names(rk_bootstrap, rk_topic):
+            assert {each.get() for each in [gevent.spawn(send, rk_bootstrap, rk_topic) for _ in range(3)]} == {0, 1, 2}
+        def test_callback(rk_bootstrap, rk_topic):
+            waits, may_end = gevent.event.Event(), gevent.event.Event()
+            with BlockingProducer(rk_bootstrap) as producer:
+                producer.send(rk_topic, b"x").add_done_callback(lambda _: (waits.set(), may_end.wait()))
+                waits.wait()
+                try:
+                    assert send(rk_bootstrap, rk_topic) == 1
+                finally:
+                    may_end.set()
+    """)
+    run(pytester).assert_outcomes(passed=2)
+
+
 def test_a_blocking_producer_raises_a_loss_in_the_greenlet_that_has_sent_it(pytester):
     pytester.makeconftest("from raftkafka.client import BlockingProducer\n" + PATCH)
     pytester.makepyfile("""

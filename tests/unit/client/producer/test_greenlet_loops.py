@@ -1,0 +1,41 @@
+"""Greenlets that share a thread each find their own running loop."""
+
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
+from greenlet import getcurrent, greenlet, settrace
+
+from raftkafka.client.producer.greenlet_loops import own_running_loop
+
+
+def in_a_new_thread(function):
+    """The trace function ends with the thread."""
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(function).result()
+
+
+def keeps_its_loop():
+    with own_running_loop(), closing(asyncio.new_event_loop()) as loop:
+        assert asyncio._get_running_loop() is None
+        asyncio._set_running_loop(loop)
+        getcurrent().parent.switch()
+        return asyncio.get_running_loop() is loop
+
+
+def test_a_greenlet_that_waits_keeps_its_loop_and_hides_it():
+    def interleave():
+        greenlets = [greenlet(keeps_its_loop), greenlet(keeps_its_loop)]
+        return [(each.switch(), asyncio._get_running_loop()) for each in greenlets * 2]
+
+    assert in_a_new_thread(interleave) == [((), None), ((), None), (True, None), (True, None)]
+
+
+def test_the_application_keeps_its_loop_and_its_trace_function():
+    async def application():
+        events, loop, other = [], asyncio.get_running_loop(), greenlet(keeps_its_loop)
+        settrace(lambda event, _: events.append(event))
+        assert [(other.switch(), asyncio.get_running_loop()) for _ in range(2)] == [((), loop), (True, loop)]
+        return events
+
+    assert in_a_new_thread(lambda: asyncio.run(application())) == ["switch"] * 4
