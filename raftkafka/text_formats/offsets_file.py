@@ -28,7 +28,7 @@ INT64_MAX: Final = (1 << 63) - 1
 _SEPARATORS: Final = "\t;,"
 """In the order of preference: names contain none of them, but numbers may contain commas."""
 _SAMPLE_MAX: Final = 8_192
-_SEPARATOR_LINE: Final = re.compile(r"\A *sep=[,;\t] *(?=[\r\n])")
+_SEPARATOR_LINE: Final = re.compile(r"\A *sep=([,;\t]) *(?=[\r\n])")
 """The first line of a file that tells Excel its separator."""
 _WHOLE: Final = re.compile(r"0*\d{1,19}", re.ASCII)
 _DECIMALS: Final = re.compile(r"(?<=\d)[.,]00?")
@@ -153,11 +153,14 @@ def _rows(file: Path, text: str) -> Iterator[tuple[int, list[str]]]:
 
 
 def _separator(text: str) -> str:
-    """Sniff the header, or else the first row: titles and rows of unequal length defeat the sniffer."""
+    """Unless the file tells it, sniff the header or else the first row: titles and notes defeat the sniffer."""
+    if told := _SEPARATOR_LINE.match(text):
+        return told[1]
     rows = [line for line in text[:_SAMPLE_MAX].splitlines() if sum(map(line.count, _SEPARATORS)) > 1]
+    headers = [row for row in rows if _named(re.split(f"[{_SEPARATORS}]", row))]
     sniffer = csv.Sniffer()
     sniffer.preferred = list(_SEPARATORS)
-    return sniffer.sniff(max(rows, key=lambda row: "partition" in row.lower(), default=",,"), _SEPARATORS).delimiter
+    return sniffer.sniff([*headers, *rows, ",,"][0], _SEPARATORS).delimiter
 
 
 def _without_title(rows: Sequence[tuple[int, list[str]]]) -> Sequence[tuple[int, list[str]]]:

@@ -115,6 +115,8 @@ PLAIN = "logs,0,5\nlogs,1,1234\n"
         b"logs,0,5.0\nlogs,1,1234.00\n",
         b"logs;0,0;5,0\nlogs;1,0;1234,0\n",
         b"Saved by A, B, and C\ntopic;partition;offset\nlogs;0;5\nlogs;1;1234;\n",
+        b"Offsets, by partition, of May\ntopic;partition;offset\nlogs;0;5\nlogs;1;1234\n",
+        b"sep=,\na;b;c,logs,0,1\ng,logs,0,5\ng,logs,1,1234\n",
         b"May; final,,\ntopic,partition,offset,note\nlogs,0,5,a;b\nlogs,1,1234,c;d\n",
         b"Topic,Partition,Offset\n" + PLAIN.encode(),
         "토픽;파티션;오프셋\nlogs;0;5\nlogs;1;1234\n".encode("cp949"),
