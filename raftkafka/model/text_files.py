@@ -54,11 +54,12 @@ class TextFile:
         lines = [each.decode(self.encoding) for each in self.text.encode(self.encoding).splitlines(keepends=True)]
         for index, (before, line) in enumerate(pairwise(["", *lines])):
             is_comment = line.lstrip().startswith(comments) and not before.rstrip("\r\n").endswith("\\")
-            if _MISREAD.search(line) and not is_comment:
-                alone = decode(line.encode(self.encoding))
-                if alone.encoding != "utf-8":
-                    raise ValueError(f"is neither UTF-8 nor ISO 8859-1 in line {index + 1}: save it as UTF-8")
+            if not _MISREAD.search(line):
+                continue
+            if (alone := decode(line.encode(self.encoding))).encoding == "utf-8":
                 lines[index] = alone.text
+            elif not is_comment:
+                raise ValueError(f"is neither UTF-8 nor ISO 8859-1 in line {index + 1}: save it as UTF-8")
         return "".join(lines)
 
 

@@ -12,3 +12,8 @@ def test_a_moved_value_keeps_its_characters(encoding, comment):
     draft.put("log.dirs", draft.value("log.dir"), "its other name")
     repaired = Draft("server.properties", draft.content)
     assert (repaired.value("log.dir"), repaired.value("log.dirs")) == ("/données", "/données")
+
+
+def test_a_file_with_a_stray_byte_keeps_its_other_comments():
+    start = "# Größe\nlog.dirs=/données\n".encode()
+    assert Draft("server.properties", start + b"# \xe9\n").content == start + "# é\n".encode()
