@@ -6,21 +6,25 @@ because the proxy would reach its own machine. httpx2's own choice lacks that ru
 
 from __future__ import annotations
 
+import re
 import urllib.request
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
+from typing import Final
 from urllib.parse import quote, urlsplit
+
+_SCHEME: Final = re.compile(r"[^:/]+://")
 
 
 def proxy_url_of(url: str) -> str | None:
     """The URL of the proxy for `url`, with its login. None if the request goes directly."""
     parts, proxies = urlsplit(url), urllib.request.getproxies()
-    proxy = proxies.get(parts.scheme)
+    proxy = proxies.get(parts.scheme, "").strip()
     if not proxy or _is_exempt(parts.hostname or "", proxies.get("no", "")):
         return None
     if urllib.request.proxy_bypass(parts.netloc):
         return None
-    scheme, rest = proxy.split("://", 1) if "://" in proxy else ("http", proxy)
+    scheme, rest = proxy.split("://", 1) if _SCHEME.match(proxy) else ("http", proxy)
     # A "#" or "/" in the password would otherwise end the host, and make a host of the user's name.
     login, at, address = rest.rpartition("@")
     return f"{scheme}://{quote(login, safe=':%')}{at}{address}"

@@ -157,7 +157,8 @@ async def _exchange(request: HttpRequest, limits: HttpLimits) -> HttpResponse:
 
     try:
         async with transport, aclosing(await transport.handle_async_request(outgoing)) as response:
-            status, headers = response.status_code, dict(response.headers)
+            # The library's mapping joins repeated headers, which spoils a `Location` or a `Retry-After`.
+            status, headers = response.status_code, dict(response.headers.multi_items())
             is_followed = limits.follows_redirects and _is_redirect(status, headers)
             body = b"" if is_followed else await _body_of(response, limits.response_bytes)
     except httpx2.TransportError as error:
@@ -173,8 +174,11 @@ def _prepare(request: HttpRequest, limits: HttpLimits) -> tuple[httpx2.AsyncHTTP
     if url.username is not None:
         raise ValueError
     proxy = proxy_url_of(request.url) if limits.is_outside else None
-    if proxy is not None:
-        _checked(proxy, "the proxy's URL")
+    try:
+        if proxy is not None:
+            _checked(proxy, "the proxy's URL")
+    except ValueError:
+        raise NoResponseError("the proxy's URL is not valid", is_final=True) from None
 
     if url.scheme == "https":
         tls = request.tls or ssl.create_default_context()

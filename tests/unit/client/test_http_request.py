@@ -221,12 +221,26 @@ def test_a_proxy_that_refuses_a_tunnel_is_quoted(status, is_final, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("proxy", "reason"), [("socks5://127.0.0.1", "proxy's URL must begin with"), ("127.0.0.1:65536", "is not valid")]
+    ("proxy", "reason"),
+    [("socks5://127.0.0.1", "proxy's URL must begin with"), ("127.0.0.1:65536", "proxy's URL is not valid")],
 )
 def test_an_unusable_proxy_is_refused(proxy, reason, monkeypatch):
     monkeypatch.setenv("http_proxy", proxy)
     with pytest.raises(NoResponseError, match=reason):
         send_blocking(HttpRequest(url=f"http://{FAR}"), INDIRECT)
+
+
+@pytest.mark.parametrize("form", [" http://me:a://b@{} ", "http://me:a://b@{}\r", "me:a://b@{}"])
+def test_a_proxy_may_have_blanks_around_it_and_any_password(form, monkeypatch):
+    with serving(OK) as proxy:
+        monkeypatch.setenv("http_proxy", form.format(f"127.0.0.1:{proxy.port}"))
+        assert send_blocking(HttpRequest(url=f"http://{FAR}"), INDIRECT).status == 200
+        assert b64encode(b"me:a://b").decode() in proxy.requests[0]
+
+
+def test_a_repeated_header_keeps_its_value():
+    with serving(b"HTTP/1.1 429 Later\r\n" + b"Retry-After: 5\r\n" * 2 + b"\r\n") as server:
+        assert send_blocking(HttpRequest(url=server.url), LIMITS).headers == {"retry-after": "5"}
 
 
 def test_redirects_are_limited_and_their_bodies_are_not_read():
