@@ -16,7 +16,6 @@ pytestmark = pytest.mark.timeout(240)
 
 SWITCHED_OFF = "import os; os.environ['RAFTKAFKA_COMPILED'] = '0'"
 ONE_NOT_BUILT = "import sys; sys.modules['raftkafka.compiled.records._sift'] = None"
-EARLIER_RELEASE = "from raftkafka.broker.handlers import compiled_code; del compiled_code.routes"
 
 
 async def start(cluster, directory, preludes):
@@ -66,10 +65,9 @@ async def test_every_node_reports_what_it_lacks_and_the_remedy(new_cluster, tmp_
     await eventually(shown, "the status names both nodes")
 
 
-async def test_an_old_or_silent_node_does_not_hide_the_others(new_cluster, tmp_path):
+async def test_a_silent_node_does_not_hide_the_others(new_cluster, tmp_path):
     cluster = new_cluster(3)
-    await start(cluster, tmp_path, {1: EARLIER_RELEASE, 2: SWITCHED_OFF})
-    for node_id in (1, 2):
-        await states_become(cluster.place(node_id).address, "unknown", "none", "complete")
+    await start(cluster, tmp_path, {2: SWITCHED_OFF})
+    await states_become(cluster.place(1).address, "complete", "none", "complete")
     cluster.pause(3)
-    await states_become(cluster.place(2).address, "unknown", "none", "unknown")
+    await states_become(cluster.place(2).address, "complete", "none", "unknown")

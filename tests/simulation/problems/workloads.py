@@ -100,6 +100,8 @@ async def _restart_controller(stage: Stage) -> None:
 async def _use_a_new_topic(stage: Stage) -> None:
     await stage.admin.create_topic("new", num_partitions=3)
     await stage.write("new")
+    await asyncio.sleep(1)  # The first write only begins to create the journal.
+    await stage.write("new")
     await stage.admin.delete_records({TopicPartition("new", 0): 2})
 
 
