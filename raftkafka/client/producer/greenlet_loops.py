@@ -12,11 +12,12 @@ from __future__ import annotations
 from asyncio import AbstractEventLoop, _get_running_loop, _set_running_loop  # noqa: TID251
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Final
+from typing import Final, Literal
 
 from greenlet import getcurrent, gettrace, greenlet, settrace
 
-_Trace = Callable[[str, tuple[greenlet, greenlet]], None]
+_Event = Literal["switch", "throw"]
+_Trace = Callable[[_Event, tuple[greenlet, greenlet]], object]
 
 
 class _Switches:
@@ -27,7 +28,7 @@ class _Switches:
         self.set_aside: Final[dict[greenlet, AbstractEventLoop | None]] = {}
         """For each greenlet with a loop: that loop while it waits, and the loop of the others while it runs."""
 
-    def __call__(self, event: str, greenlets: tuple[greenlet, greenlet]) -> None:
+    def __call__(self, event: _Event, greenlets: tuple[greenlet, greenlet]) -> None:
         for each in greenlets:  # first the one that stops, then the one that goes on
             if each in self.set_aside:
                 self.swap(each)
