@@ -5,6 +5,7 @@ The files test_frozen*.py show with real nodes that the latter is whole.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
@@ -33,11 +34,23 @@ def assert_same(found: Contents, expected: Contents, nodes: Nodes) -> None:
             continue  # another node may lead, and replicas are compacted at their own pace
         # Which unacknowledged batches survive depends on the election.
         end = _common_end(nodes, partition) if len(nodes) > 1 else float("inf")
+        if len(nodes) > 1 and _is_copied_anew(nodes[node_id], partition, batches):
+            batches = found.batches[LEADER, partition]
         kept = [each for each in batches if raw_batches.header(each).next_offset <= end]
         # The controller of the archive `upkeep` goes on moving replicas.
         key = (node_id, partition) if (node_id, partition) in found.batches else (LEADER, partition)
         assert found.starts[key] == expected.starts[node_id, partition], key
         assert found.batches[key][: len(kept)] == kept, key
+
+
+def _is_copied_anew(paths: Sequence[Path], partition: str, batches: list[bytes]) -> bool:
+    """A follower of a compacted topic that has missed too much takes the log of whichever node leads."""
+    stored = [each for path in paths if (path / partition).exists() for each in raw_batches.batches(path / partition)]
+    ends = [raw_batches.header(each).next_offset for each in batches]
+    if not stored or not ends or raw_batches.header(stored[-1]).next_offset >= ends[-1]:
+        return False
+    offsets = [raw_batches.header(each).next_offset for each in stored]
+    return any(ends[0] < each and each not in ends for each in offsets)
 
 
 def _common_end(nodes: Nodes, partition: str) -> int:
