@@ -68,6 +68,8 @@ class TransactionShard:
         self._sender = sender
         self.take_id = take_id
         self._transactions: dict[str, Transaction] = {}
+        self._beginning: dict[str, Judge] = {}
+        """The latest InitProducerId of each id, while it is unanswered."""
         self.underway: dict[str, Transaction | None] = {}
         self.waiting: dict[str, dict[Change, None]] = {}
         self.timeouts = log.timeouts
@@ -133,20 +135,32 @@ class TransactionShard:
     # Requests
 
     async def begin(self, transactional_id: str, *, timeout_ms: int, asked: tuple[int, int]) -> Decided:
-        """Handle InitProducerId. The returned transaction carries the producer's id and epoch."""
+        """Handle InitProducerId. The returned transaction carries the producer's id and epoch.
+
+        Only the latest request of an id may act. A producer that has timed out asks again on a new connection, and its
+        earlier request would fence it by acting last.
+        """
         if transactional_id not in self._transactions and len(self._transactions) >= TRANSACTIONS_MAX:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE, None
-        return await self._decide(
-            transactional_id,
-            lambda known, new_id: decide.begin(
+
+        def judge(known: Transaction | None, new_id: ProducerId | None) -> Decision:
+            if self._beginning.get(transactional_id) is not judge:
+                return Decision(error=ErrorCode.CONCURRENT_TRANSACTIONS)
+            return decide.begin(
                 known,
                 transactional_id=transactional_id,
                 timeout_ms=timeout_ms,
                 new_id=new_id,
                 asked=asked,
                 now_ms=self._clock.now_ms(),
-            ),
-        )
+            )
+
+        self._beginning[transactional_id] = judge
+        try:
+            return await self._decide(transactional_id, judge)
+        finally:
+            if self._beginning.get(transactional_id) is judge:
+                del self._beginning[transactional_id]
 
     def add(self, request: AddPartitionsToTxn, partitions: frozenset[TopicPartitionTuple]) -> Pending[ErrorCode]:
         decided = self._decide(

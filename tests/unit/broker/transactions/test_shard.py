@@ -105,6 +105,19 @@ async def test_a_full_shard_refuses_only_new_ids(coordinator, monkeypatch):
     assert codes == [E.NONE, E.NONE, E.COORDINATOR_NOT_AVAILABLE, E.NONE]
 
 
+async def test_a_producer_is_not_fenced_by_its_own_earlier_request(coordinator):
+    await coordinator.load()
+    late_id, take_id = asyncio.Future(), coordinator.shard.take_id
+    coordinator.shard.take_id = lambda: late_id
+    abandoned = coordinator.begin()
+    await settled()
+    coordinator.shard.take_id = take_id
+    code, made = await coordinator.begin()
+    late_id.set_result(10)
+    assert (code, await abandoned) == (E.NONE, (E.CONCURRENT_TRANSACTIONS, None))
+    assert coordinator.shard.get("shop") == made
+
+
 async def test_a_decision_that_is_not_committed_has_no_effect(coordinator):
     await coordinator.load(transaction())
     coordinator.log.code = E.COORDINATOR_NOT_AVAILABLE
