@@ -138,9 +138,10 @@ class Members(Generic[_J]):
         with self._events.open("rb") as events:
             events.seek(self._position)
             for line in events:
-                if line.endswith(b"\n"):
-                    self._position += len(line)
-                    self._ledger.apply(line.decode().strip())
+                if not line.endswith(b"\n"):
+                    break  # It is being written, and its rest would pass for the next line.
+                self._position += len(line)
+                self._ledger.apply(line.decode().strip())
         return self._ledger
 
     @contextlib.contextmanager
