@@ -20,6 +20,7 @@ _BUILD = (
 )
 _NODE_START = "node settings compiled listeners/http"
 _DEPLOYMENT = f"{_NODE_START} operations cli"
+_FORMATS = "storage record metadata node model/features.py"
 _STORES = "adapters/stores broker/object_store"
 _COORDINATORS = "group transaction broker/groups broker/transactions broker/coordinators"
 _CLIENTS = (
@@ -42,6 +43,11 @@ def _inputs(package: str, others: str = "") -> str:
 
 def _feature(name: str, folders: str, package: str, others: str = "") -> Part:
     return Part(name, tests=below("integration", folders), inputs=_inputs(package, others))
+
+
+def _frozen(name: str, kinds: str, package: str) -> Part:
+    tests = " ".join(f"compatibility/test_frozen_{each}.py" for each in kinds.split())
+    return Part(name, tests=tests, inputs=_inputs(f"{_FORMATS} {package}", "tests/compatibility"))
 
 
 PARTS = with_pytest(
@@ -67,14 +73,17 @@ PARTS = with_pytest(
         _feature("http", "http_api metrics", "console listeners/http adapters/metrics adapters/tracing", "ops"),
         _feature("benchmarks", "benchmarks", "", "benchmarks"),
         _feature("chaos", "chaos", "storage adapters/disk broker/logs"),
-        Part(
+        _frozen(
             "frozen",
-            tests="compatibility/test_frozen_*.py compatibility/test_migration*.py",
-            inputs=_inputs(
-                f"storage record metadata node model/features.py {_COORDINATORS} share schedule broker/logs "
-                "broker/shares broker/schedules broker/links broker/tiering broker/backup",
-                "tests/compatibility",
-            ),
+            "consumer_groups files guards overdue schedules transactions upkeep write_journal",
+            f"{_COORDINATORS} schedule broker/logs broker/schedules",
+        ),
+        _frozen("frozen-stores", "backup tiers", f"{_STORES} broker/tiering broker/backup"),
+        _frozen("frozen-shares", "share_*", "share broker/shares"),
+        Part(
+            "migration",
+            tests="compatibility/test_migration*.py",
+            inputs=_inputs(f"{_FORMATS} broker/controller broker/membership", "tests/compatibility"),
         ),
         Part(
             "clients",
@@ -168,6 +177,12 @@ PARTS = with_pytest(
             inputs=_inputs("ports", "tests/simulation"),
             is_patient=True,
         ),
+        Part(
+            "problems",
+            tests="simulation/test_problems.py",
+            inputs=_inputs("broker/jobs broker/risks.py cli/commands/cluster", "tests/simulation"),
+            is_patient=True,
+        ),
         Part("streams", tests="simulation/streams", is_patient=True),
         Part("extremes", tests="simulation/extremes", is_patient=True),
         Part(
@@ -188,5 +203,5 @@ PARTS = with_pytest(
             inputs=_inputs("compiled record wire model listeners"),
         ),
     ],
-    "--level long --durations 10",
+    "--level long --durations 10 -p tools.checks.early_reports",
 )
