@@ -88,7 +88,7 @@ def test_every_cited_invariant_is_defined_once():
 
 def commands() -> Iterator[tuple[str, list[str]]]:
     """Each command of `rk` with its subcommands."""
-    context = click.Context(root)
+    context = click.Context(root, **root.context_settings)
     for name in root.list_commands(context):
         command = root.get_command(context, name)
         inner = command.commands if isinstance(command, click.Group) else {}

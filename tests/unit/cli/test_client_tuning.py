@@ -17,7 +17,7 @@ from raftkafka.client_properties.reading import properties_in
 def tuned(capsys, monkeypatch):
     def tuned(line, text, *, terminal=True):
         monkeypatch.setattr("sys.stderr.isatty", lambda: terminal)
-        command, context, words = root, click.Context(root, info_name="rk"), line.split()
+        command, context, words = root, click.Context(root, info_name="rk", **root.context_settings), line.split()
         while isinstance(command := command.get_command(context, name := words.pop(0)), click.Group):
             context = click.Context(command, info_name=name, parent=context)
         with command.make_context(name, words, parent=context) as context:
