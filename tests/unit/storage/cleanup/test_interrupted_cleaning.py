@@ -7,7 +7,7 @@ import pytest
 
 from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.record.header import HEADER_BYTES
-from raftkafka.storage.cleanup import cleaned_copy, swap
+from raftkafka.storage.cleanup import cleaned_copy, cleaning_reader, swap
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.segment.segments import CLOSED_LOADED_MAX
 from tests.support.partitions.cleaning import Workers
@@ -36,6 +36,16 @@ async def test_a_damaged_batch_is_reported_with_its_position_and_not_copied():
         with pytest.raises(CorruptionError, match=f"damaged at position {BATCH_BYTES * ('cut' not in name)}$"):
             await log.clean()
         assert (log.disk.content(log.path(0)) is content, log.leftovers()) == (True, []), name
+
+
+@pytest.mark.parametrize("rest", [0, 1, HEADER_BYTES - 1, HEADER_BYTES, HEADER_BYTES + 1, BATCH_BYTES - 1])
+async def test_a_read_that_ends_inside_a_batch_is_no_damage(monkeypatch, rest):
+    whole, cut = await scripted("a b a |", **COMPACT), await scripted("a b a |", **COMPACT)
+    await whole.clean()
+    monkeypatch.setattr(cleaning_reader, "READ_BYTES", BATCH_BYTES + rest)
+    await cut.clean()
+    assert cut.disk.content(cut.path(0)) == whole.disk.content(whole.path(0))
+    assert len(cut.disk.content(cut.path(0))) < 3 * BATCH_BYTES
 
 
 async def test_a_last_batch_that_has_moved_into_a_gap_is_damage():
