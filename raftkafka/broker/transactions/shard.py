@@ -68,8 +68,8 @@ class TransactionShard:
         self._sender = sender
         self.take_id = take_id
         self._transactions: dict[str, Transaction] = {}
-        self._beginning: dict[str, Judge] = {}
-        """The latest InitProducerId of each id, while it is unanswered."""
+        self._beginning: dict[str, object] = {}
+        """The token of the latest InitProducerId of each id, while it is unanswered."""
         self.underway: dict[str, Transaction | None] = {}
         self.waiting: dict[str, dict[Change, None]] = {}
         self.timeouts = log.timeouts
@@ -142,9 +142,10 @@ class TransactionShard:
         """
         if transactional_id not in self._transactions and len(self._transactions) >= TRANSACTIONS_MAX:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE, None
+        token = object()  # a judge that named itself would be a cycle, and would hold the shard
 
         def judge(known: Transaction | None, new_id: ProducerId | None) -> Decision:
-            if self._beginning.get(transactional_id) is not judge:
+            if self._beginning.get(transactional_id) is not token:
                 return Decision(error=ErrorCode.CONCURRENT_TRANSACTIONS)
             return decide.begin(
                 known,
@@ -155,11 +156,11 @@ class TransactionShard:
                 now_ms=self._clock.now_ms(),
             )
 
-        self._beginning[transactional_id] = judge
+        self._beginning[transactional_id] = token
         try:
             return await self._decide(transactional_id, judge)
         finally:
-            if self._beginning.get(transactional_id) is judge:
+            if self._beginning.get(transactional_id) is token:
                 del self._beginning[transactional_id]
 
     def add(self, request: AddPartitionsToTxn, partitions: frozenset[TopicPartitionTuple]) -> Pending[ErrorCode]:

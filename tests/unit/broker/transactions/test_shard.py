@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import gc
 import weakref
 
 import pytest
@@ -95,6 +96,21 @@ async def test_a_closed_shard_is_freed_at_once_although_a_transaction_is_open():
     assert freed() is None
 
 
+async def test_an_answered_init_producer_id_leaves_no_cycle_that_holds_the_shard():
+    coordinator = Coordinator()
+    await coordinator.load()
+    freed = weakref.ref(coordinator.shard)
+    gc.disable()
+    try:
+        assert (await coordinator.begin())[0] is E.NONE
+        coordinator.shard.close()
+        await settled()
+        del coordinator.shard, coordinator.log.commit_earlier_records
+        assert freed() is None
+    finally:
+        gc.enable()
+
+
 # Requests
 
 
@@ -116,6 +132,19 @@ async def test_a_producer_is_not_fenced_by_its_own_earlier_request(coordinator):
     late_id.set_result(10)
     assert (code, await abandoned) == (E.NONE, (E.CONCURRENT_TRANSACTIONS, None))
     assert coordinator.shard.get("shop") == made
+
+
+async def test_a_zombie_that_asks_last_is_fenced_and_only_delays_its_successor(coordinator):
+    await coordinator.load(transaction())
+    coordinator.delivery.clear()
+    successor = coordinator.begin()
+    await settled()
+    zombie = coordinator.begin(asked=(7, 4))
+    await settled()
+    coordinator.delivery.set()
+    assert [(await each)[0] for each in (zombie, successor)] == [E.PRODUCER_FENCED, E.CONCURRENT_TRANSACTIONS]
+    code, made = await coordinator.begin()
+    assert (code, made.producer_epoch) == (E.NONE, 6)
 
 
 async def test_a_decision_that_is_not_committed_has_no_effect(coordinator):
