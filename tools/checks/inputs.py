@@ -28,8 +28,10 @@ class Inputs:
     """The digests of the parts that have inputs, as they are when a run begins."""
 
     def __init__(self, parts: Iterable[Part], root: Path) -> None:
+        self._root = root
         self._path = root / DIGESTS
-        self._now = {part.name: digest_of(part, root) for part in parts if part.inputs}
+        self._parts = {part.name: part for part in parts if part.inputs}
+        self._now = {name: digest_of(part, root) for name, part in self._parts.items()}
         self._passed: dict[str, str] = json.loads(self._path.read_text()) if self._path.exists() else {}
 
     def are_unchanged(self, name: str) -> bool:
@@ -38,9 +40,13 @@ class Inputs:
     def save(self, verdicts: dict[str, bool]) -> bool:
         """Record which of the parts that ran have passed. Return whether the file has changed."""
         passed = {name: each for name, each in self._passed.items() if name in self._now and name not in verdicts}
-        passed |= {name: each for name, each in self._now.items() if verdicts.get(name)}
+        passed |= {name: each for name, each in self._now.items() if verdicts.get(name) and not self._are_edited(name)}
         if passed == self._passed:
             return False
         self._path.parent.mkdir(parents=True, exist_ok=True)
         self._path.write_text(json.dumps(passed, indent=2, sort_keys=True) + "\n")
         return True
+
+    def _are_edited(self, name: str) -> bool:
+        """After an edit during the run, the part may have passed with either version."""
+        return digest_of(self._parts[name], self._root) != self._now[name]

@@ -122,6 +122,16 @@ def test_ci_never_leaves_out_a_part_that_has_failed(check, source, tmp_path):
     assert [check("ci", "b")[0], check("ci")[0], check("ci")[0]] == [1, 1, 1]
 
 
+def test_ci_records_no_pass_for_inputs_that_were_edited_during_the_run(check, source, tmp_path):
+    commands = ("test ! -e build/fix || echo fixed >source/one.py", "grep fixed source/one.py")
+    ci.PARTS[1] = replace(ci.PARTS[1], commands=commands)
+    (tmp_path / "build/fix").touch()
+    assert check("ci")[0] == 0
+    (tmp_path / "build/fix").unlink()
+    source.write_text("1")
+    assert check("ci")[0] == 1
+
+
 def test_every_input_exists():
     assert [each for part in ci.PARTS for each in part.inputs.split() if not files_in(ROOT, "--", each)] == []
 
