@@ -33,7 +33,8 @@ def main(arguments: Sequence[str], root: Path = ROOT) -> int:
         return 0
 
     saved = root / "build" / "checks" / given.level / "record.json"
-    counted = None if given.keep or level is nightly else source
+    # A whole search resumes on later commits. A part that is named must answer for this source.
+    counted = None if given.keep or (level is nightly and not given.parts) else source
     record = _record_of(level, saved, afresh=given.fresh)
     inputs = Inputs(level.PARTS if level is ci else (), root)
     if not given.parts and (unchanged := list(filter(inputs.are_unchanged, names))):

@@ -71,6 +71,14 @@ def test_a_search_resumes_with_its_seeds_after_a_change(check, tmp_path):
     assert check("nightly") == (0, {"b": seed, "c": seed})
 
 
+def test_a_named_search_runs_again_after_a_change(check, tmp_path):
+    seed = check("nightly", "a")[1]["a"]
+    assert check("nightly", "a") == (0, {})
+    (tmp_path / "new.py").touch()
+    (tmp_path / "build/break-a").touch()
+    assert check("nightly", "a") == (1, {"a": seed})
+
+
 def test_a_pass_does_not_count_if_the_source_was_edited_during_the_run(check, tmp_path, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(release, "PARTS", [Part("a", commands=("touch mended.py",))])
