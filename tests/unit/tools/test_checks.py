@@ -8,6 +8,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.simulation.scenarios import SELECTIONS
 from tests.support.plugins.levels import possible_levels
 from tools.checks import ci, nightly, release
 from tools.checks.__main__ import main
@@ -146,6 +147,10 @@ def test_every_input_exists():
 
 def test_what_ci_may_leave_out_runs_every_night():
     assert {part.commands for part in ci.PARTS if part.inputs} <= {part.commands for part in nightly.PARTS}
+
+
+def test_every_scenario_is_searched_every_night():
+    assert set(nightly.SEEDS) == set(SELECTIONS["all"])
 
 
 def test_the_release_check_has_all_of_ci():
