@@ -95,3 +95,10 @@ async def test_a_deleted_earlier_text_does_not_precede_its_successor(registry):
     assert await found(registry, request(WITH_MAP), "?deleted=true") == 1
     assert await register(registry, WITH_MAP) == 2
     assert await found(registry, request(WITH_MAP), "?deleted=true") == 2
+
+
+async def test_an_earlier_text_with_the_same_normal_form_precedes_the_text_of_today(registry):
+    store(registry, 1, EARLIER.replace("labels = 1;\n", "labels = 2;\n  string name = 1;\n"))
+    sent = f"{P3} message Order {{ string name = 1; map<string, string> labels = 2; {KINDS} }}"
+    store(registry, 2, schema(sent).text(normalize=True))
+    assert await found(registry, request(sent), NORMALIZE) == 1
