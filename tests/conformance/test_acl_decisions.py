@@ -13,7 +13,7 @@ from raftkafka.model.rights import AclBinding, AclOperation, AclPermission, AclR
 from raftkafka.security.acls import Caller, Rights
 from tests.conformance.java_judge import needs_java, verdicts
 
-pytestmark = needs_java
+pytestmark = [pytest.mark.nightly, *needs_java]
 
 SETS, QUESTIONS = 2_000, 40
 USERS = ("User:alice", "User:alice", "User:alice", "User:bob", "User:root")

@@ -6,7 +6,7 @@ from raftkafka.group.consumer.assignors import assign
 from tests.conformance.java_judge import needs_java, verdicts
 from tests.support.groups.group_shapes import flat, moved, random_group, squares
 
-pytestmark = needs_java
+pytestmark = [pytest.mark.nightly, *needs_java]
 
 GROUPS = 1_500
 KINDS = {"range": ("range", (1, 2, 5)), "equal": ("uniform", (1,)), "different": ("uniform", (2, 3, 5, 12))}

@@ -12,7 +12,11 @@ from tests.support.apache_kafka import JARS
 
 RELEASES = sorted((JARS.parent / "avro").glob("*"))
 
-pytestmark = [*needs_java, pytest.mark.skipif(not RELEASES, reason="needs the jars of Avro: make jars-avro")]
+pytestmark = [
+    pytest.mark.nightly,
+    *needs_java,
+    pytest.mark.skipif(not RELEASES, reason="needs the jars of Avro: make jars-avro"),
+]
 
 PAIRS = 400
 PRIMITIVES = ["null", "boolean", "int", "long", "float", "double", "bytes", "string"]

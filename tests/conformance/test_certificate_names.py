@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import random
 
+import pytest
+
 from raftkafka.security.x500 import java_name, older_java_name
 from tests.conformance.java_judge import needs_java, verdicts
 from tests.support.security.subjects import BMP, CN, attribute, random_subject, subject
 
-pytestmark = needs_java
+pytestmark = [pytest.mark.nightly, *needs_java]
 
 SUBJECTS = 20_000
 

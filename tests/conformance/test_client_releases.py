@@ -46,6 +46,7 @@ async def test_steps_pass(client: Client, shared_cluster: Cluster) -> None:
     assert outcome.absent == on_kafka["absent"]
 
 
+@pytest.mark.nightly
 @pytest.mark.skipif(MISSING is not None, reason=MISSING or "")
 def test_apache_kafka_agrees_with_the_record(client: Client, kafka: Broker) -> None:
     row = recorded()[client.name]

@@ -36,6 +36,7 @@ def test_story_ends_as_on_apache_kafka(story: str, new_cluster) -> None:
     assert not found, "\n".join(found)
 
 
+@pytest.mark.nightly
 @pytest.mark.skipif(MISSING is not None, reason=MISSING or "")
 @pytest.mark.parametrize("story", STORIES)
 def test_apache_kafka_agrees_with_the_record(story: str) -> None:

@@ -12,6 +12,7 @@ from benchmarks.scenarios.plan import Plan
 from tests.support.apache_kafka import MISSING
 
 pytestmark = [
+    pytest.mark.nightly,
     pytest.mark.skipif(bool(MISSING), reason=MISSING or ""),
     pytest.mark.skipif(sys.platform != "linux", reason="needs Linux"),
     pytest.mark.timeout(600),

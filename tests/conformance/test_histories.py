@@ -12,7 +12,11 @@ from tests.conformance.histories.storing import stored
 from tests.support.apache_kafka import MISSING
 from tests.support.rk import RK
 
-pytestmark = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(600)]
+pytestmark = [
+    pytest.mark.nightly,
+    pytest.mark.skipif(MISSING is not None, reason=MISSING or ""),
+    pytest.mark.timeout(600),
+]
 
 
 @pytest.fixture(scope="module", params=[False, True], ids=["plain", "rights"])

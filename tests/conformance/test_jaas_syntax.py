@@ -2,11 +2,13 @@
 
 import random
 
+import pytest
+
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.settings.security import jaas
 from tests.conformance.java_judge import Thrown, needs_java, verdicts
 
-pytestmark = needs_java
+pytestmark = [pytest.mark.nightly, *needs_java]
 
 INPUTS = 10_000
 SECTIONS = ("KafkaServer", "KafkaClient", "client.KafkaServer", "*")

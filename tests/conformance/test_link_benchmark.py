@@ -14,6 +14,7 @@ from benchmarks.table import comparisons
 from tests.support.apache_kafka import MISSING
 
 pytestmark = [
+    pytest.mark.nightly,
     pytest.mark.skipif(bool(MISSING or mirror_maker.MISSING), reason=MISSING or mirror_maker.MISSING or ""),
     pytest.mark.skipif(sys.platform != "linux" or not shutil.which("cc"), reason="needs Linux and a C compiler"),
     pytest.mark.timeout(900),

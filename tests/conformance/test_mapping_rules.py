@@ -10,7 +10,7 @@ from raftkafka.security import principals
 from raftkafka.security.java_regex import named_classes
 from tests.conformance.java_judge import Thrown, needs_java, verdicts
 
-pytestmark = needs_java
+pytestmark = [pytest.mark.nightly, *needs_java]
 
 RULES = 6_000
 CHARACTERS = [*"aaabbbAB1,= -_.&]éÉß\u017fK٣\n\r\u2028\u0301"]

@@ -5,7 +5,7 @@ import pytest
 from tests.support.apache_kafka import MISSING, ApacheKafka
 from tests.support.protocol.odd_produce import unexpected_codes
 
-pytestmark = pytest.mark.skipif(MISSING is not None, reason=MISSING or "")
+pytestmark = [pytest.mark.nightly, pytest.mark.skipif(MISSING is not None, reason=MISSING or "")]
 
 
 @pytest.mark.timeout(300)

@@ -8,7 +8,7 @@ from raftkafka.client_properties.reading import properties_in
 from raftkafka.model.errors import ConfigurationError
 from tests.conformance.java_judge import Thrown, needs_java, verdicts
 
-pytestmark = needs_java
+pytestmark = [pytest.mark.nightly, *needs_java]
 
 FILES = 10_000
 PIECES = [*'aaabbcu1é\xa0\x85==::##!   \t\f\\\\"', "\n", "\n", "\nk", "\nk", "\r", "\r\n", "\\\n", "\\\r\n", "\\\r"]

@@ -18,6 +18,7 @@ from tests.support.paths import ROOT
 from tests.support.plugins.seeds import SEED
 
 pytestmark = [
+    pytest.mark.nightly,
     pytest.mark.skipif(not (shutil.which("mvn") and shutil.which("javac")), reason="needs Maven and a JDK"),
     pytest.mark.timeout(600),
 ]

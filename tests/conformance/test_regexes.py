@@ -4,11 +4,13 @@ import itertools
 import random
 from collections import Counter
 
+import pytest
+
 from raftkafka.broker.groups.regexes import compile_regex
 from raftkafka.model.errors import ApiError
 from tests.conformance.java_judge import Thrown, needs_java, verdicts
 
-pytestmark = needs_java
+pytestmark = [pytest.mark.nightly, *needs_java]
 
 REGEXES = 8_000
 # ruff: noqa: SIM905

@@ -26,7 +26,7 @@ from tests.conformance.java_judge import Thrown, needs_java, verdicts
 from tests.support.apache_kafka import JAVA
 from tests.support.security.certificates import certify
 
-pytestmark = needs_java
+pytestmark = [pytest.mark.nightly, *needs_java]
 
 STORES = 200
 ALIASES = ["kafka", "localhost", "CARoot", "server", "broker-1", "mykey", "1", "old key", "schlüssel", "인증서", "ca"]

@@ -23,7 +23,7 @@ from raftkafka.settings.sasl import OAuthSettings
 from tests.conformance.java_judge import Thrown, needs_java, verdicts
 from tests.support.security.issuers import ABSENT, KINDS, RSA, key_set, private_key, published, signed, token
 
-pytestmark = needs_java
+pytestmark = [pytest.mark.nightly, *needs_java]
 
 COUNT = 1_000
 STRANGERS = (

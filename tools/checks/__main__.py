@@ -36,8 +36,8 @@ def main(arguments: Sequence[str], root: Path = ROOT) -> int:
     # A whole search resumes on later commits. A part that is named must answer for this source.
     counted = None if given.keep or (level is nightly and not given.parts) else source
     record = _record_of(level, saved, afresh=given.fresh)
-    inputs = Inputs(level.PARTS if level is ci else (), root)
-    if not given.parts and (unchanged := list(filter(inputs.are_unchanged, names))):
+    inputs = Inputs(ci.PARTS, root)
+    if level is ci and not given.parts and (unchanged := list(filter(inputs.are_unchanged, names))):
         print(f"These parts have passed with the same inputs, and are left out: {' '.join(unchanged)}")
         chosen = [part for part in chosen if part.name not in unchanged]
     record.save(saved)
@@ -47,11 +47,13 @@ def main(arguments: Sequence[str], root: Path = ROOT) -> int:
     due = [part for part in chosen if record.verdict(part.name, counted) != "passed"]
     print(f"{len(due)} of {len(names)} parts run with RAFTKAFKA_SEED={record.seed}. Logs: {saved.parent}", flush=True)
     is_edited = False
+    ended: dict[str, bool] = {}
     with suppress(KeyboardInterrupt), closing(runner.run(due)) as outcomes:
         for outcome in outcomes:
             is_edited = is_edited or (level is release and source_of(root) != source)
             record.add(outcome, f"{source}, edited" if is_edited else source)
             record.save(saved)
+            ended[outcome.name] = outcome.has_passed
             print(f"{outcome.name}: {record.verdict(outcome.name, counted)} in {outcome.seconds:.0f} s", flush=True)
 
     verdicts = [record.verdict(part.name, counted) for part in chosen]
@@ -59,7 +61,10 @@ def main(arguments: Sequence[str], root: Path = ROOT) -> int:
         if verdict == "FAILED" and (log := runner.log_of(part.name)).exists():
             print(f"\nThe end of {log}:", *log.read_text(errors="replace").splitlines()[-SHOWN_LINES:], sep="\n")
     print(f"\n{record.table(names, counted)}\n")
-    if level is ci and inputs.save({name: record.verdict(name, counted) == "passed" for name in record.attempts}):
+    # The release check runs CI's parts as CI does. Only this run's parts count: an earlier pass had other inputs.
+    prefix = "" if level is ci else ci.PREFIX
+    own = {name.removeprefix(prefix): has_passed for name, has_passed in ended.items() if name.startswith(prefix)}
+    if level is not nightly and inputs.save(own):
         print(f"Commit {DIGESTS}, so that later runs can leave out the parts whose inputs stay the same.")
     print(f"parts: {verdicts.count('passed')} passed, {verdicts.count('FAILED')} failed")
     return 0 if set(verdicts) == {"passed"} else 1

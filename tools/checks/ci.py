@@ -9,17 +9,19 @@ Long parts come first, so that the short ones fill the end of a run.
 from tools.checks.part import Part, below, with_pytest
 
 SEED = 1
+PREFIX = "ci-"
+"""The other runs put it before the names of these parts."""
 LIMIT_S = 70 * 60
 """It ends a part that hangs. A patient part gets little processor time until the others are done."""
 ENVIRONMENT = {"RAFTKAFKA_EXAMPLES": "0.1", "RAFTKAFKA_RAFT_SEEDS": "2"}
 
 _SCENARIOS = "python -m tests.simulation --scenario all"
 _BUILD = (
-    "pyproject.toml setup.py MANIFEST.in requirements.lock Makefile tools/conda.lock .ci "
+    "pyproject.toml setup.py MANIFEST.in requirements.lock Makefile tools/conda.lock tools/*.mk deploy/dist.py .ci "
     "tests/support tests/conftest.py tests/integration/conftest.py"
 )
 _NODE_START = "node settings compiled listeners/http"
-_DEPLOYMENT = f"{_NODE_START} operations cli"
+_DEPLOYMENT = f"{_NODE_START} operations cli _process_one.py _cgroups.py _cores.py"
 _FORMATS = "storage record metadata node model/features.py"
 _STORES = "adapters/stores broker/object_store"
 _COORDINATORS = "group transaction broker/groups broker/transactions broker/coordinators"
@@ -54,25 +56,46 @@ PARTS = with_pytest(
     [
         Part("integration", tests="integration"),
         Part("long", tests="."),
-        _feature("client", "client testing", "client client_properties sockets testing wire/native"),
-        _feature("rk", "rk kafka_scripts", "cli kafka_scripts terminal text_formats offline client/admin"),
-        _feature("tiering", "tiering", f"{_STORES} storage/tier broker/tiering"),
-        _feature("backup", "backup", f"{_STORES} storage/backup broker/backup"),
-        _feature("links", "links", "broker/links capture"),
-        _feature("shares", "share_groups", "share broker/shares client/share tasks django"),
-        _feature("schedules", "schedules", "schedule broker/schedules"),
-        _feature("schemas", "schemas", "schemas registry broker/schemas"),
+        _feature(
+            "client", "client testing", "client client_properties sockets testing wire/native", "docs/*/testing.md"
+        ),
+        _feature(
+            "rk", "rk kafka_scripts", "cli kafka_scripts terminal text_formats offline client/admin _input_files.py"
+        ),
+        _feature("tiering", "tiering", f"{_STORES} storage/tier broker/tiering broker/handlers/tiers.py"),
+        _feature(
+            "backup", "backup", f"{_STORES} storage/backup broker/backup broker/handlers/backup.py cli/commands/backup"
+        ),
+        _feature("links", "links", "broker/links broker/handlers/links.py cli/commands/link capture"),
+        _feature(
+            "shares",
+            "share_groups",
+            "share broker/shares broker/handlers/share_*.py client/share tasks django cli/commands/worker",
+            "docs/guides/tasks.md",
+        ),
+        _feature(
+            "schedules", "schedules", "schedule broker/schedules broker/handlers/schedules.py cli/commands/schedule"
+        ),
+        _feature(
+            "schemas", "schemas", "schemas registry broker/schemas broker/handlers/schemas.py cli/commands/schema"
+        ),
         _feature("zookeeper", "zookeeper", "broker/zookeeper listeners/zookeeper metadata/znodes"),
-        _feature("connections", "connections quotas", "listeners sockets wire broker/requests broker/responses"),
+        _feature(
+            "connections",
+            "connections quotas",
+            "listeners sockets wire broker/requests broker/responses broker/handlers/quotas.py broker/controller/mutation_quota.py",
+        ),
         _feature(
             "security",
             "security",
-            "security adapters/tls adapters/oauth.py broker/access broker/authorization listeners client/http_*.py",
+            "security adapters/tls adapters/oauth.py broker/access broker/authorization listeners client/http_*.py "
+            "broker/handlers/acls.py broker/handlers/users.py broker/handlers/delegation_tokens.py "
+            "metadata/decide/acls.py metadata/decide/users.py",
         ),
         _feature("lifecycle", "lifecycle deploying settings", f"{_DEPLOYMENT} broker/configs", "deploy"),
         _feature("http", "http_api metrics", "console listeners/http adapters/metrics adapters/tracing", "ops"),
         _feature("benchmarks", "benchmarks", "", "benchmarks"),
-        _feature("chaos", "chaos", "storage adapters/disk broker/logs"),
+        _feature("chaos", "chaos", "storage adapters/disk broker/logs", "tests/simulation/checkers"),
         _frozen(
             "frozen",
             "consumer_groups files guards overdue schedules transactions upkeep write_journal",
@@ -101,7 +124,7 @@ PARTS = with_pytest(
             needs="jars-kafka-4.4",
             inputs=_inputs(
                 f"wire/kafka broker/handlers broker/authorization {_COORDINATORS} share storage/cleanup",
-                "tests/conformance/histories",
+                "tests/conformance/histories tests/conformance/pom.xml",
             ),
         ),
         Part("stored-histories", tests="conformance/histories"),
@@ -109,7 +132,7 @@ PARTS = with_pytest(
             "kafka",
             tests="conformance",
             needs="jars-kafka-4.4",
-            inputs=_inputs("wire kafka_scripts security broker/links broker/tiering broker/zookeeper"),
+            inputs=_inputs("wire kafka_scripts security broker/links broker/tiering broker/zookeeper", "benchmarks"),
         ),
         Part(
             "image-and-chart",
@@ -151,7 +174,10 @@ PARTS = with_pytest(
             "flink",
             tests="conformance/programs",
             needs="jars-flink",
-            inputs=_inputs("wire/kafka transaction broker/transactions"),
+            inputs=_inputs(
+                "wire/kafka transaction broker/transactions",
+                below("tests/conformance", "conftest.py copying.py killing.py"),
+            ),
         ),
         _feature("console", "console", "console listeners/http client/admin"),
         Part(

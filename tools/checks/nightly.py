@@ -6,7 +6,7 @@ An interrupted run repeats its unfinished parts, so split a part that takes much
 from dataclasses import replace
 
 from tools.checks import ci
-from tools.checks.part import Part
+from tools.checks.part import Part, with_pytest
 
 LIMIT_S = 8 * 3600
 """A patient part may wait for most of the run."""
@@ -36,11 +36,23 @@ _FRESH = "--first $RAFTKAFKA_SEED"
 _HUNT = "python -m tests.simulation.mutation_table"
 _CHURN = "python -m benchmarks soak --only churn --seed $RAFTKAFKA_SEED"
 
+TESTS = with_pytest(
+    [
+        Part("tests", tests=".", needs=".tools/stores"),
+        Part("storms", tests="integration/chaos", needs=".tools/stores jars-kafka-4.4"),
+        Part("disasters", tests="integration/chaos/test_disaster.py", needs=".tools/stores"),
+        Part("judges", tests="conformance", needs="conformance-jars conformance-clients"),
+    ],
+    "--level nightly --durations 10 -p tools.checks.early_reports",
+)
 PARTS = [
-    *[replace(part, name=f"ci-{part.name}") for part in ci.PARTS if part.inputs],
+    *[replace(part, name=ci.PREFIX + part.name) for part in ci.PARTS if part.inputs],
+    *TESTS,
     Part(
         "examples",
-        commands=("python -m pytest tests/unit tests/integration/http_api tests/integration/client/endings",),
+        commands=(
+            "python -m pytest --level core,long,release tests/unit tests/integration/http_api tests/integration/client/endings",
+        ),
     ),
     Part("rights-1", commands=(f"python -m tests.integration.rights {_FRESH} --count 20",)),
     Part("rights-2", commands=("python -m tests.integration.rights --first $((RAFTKAFKA_SEED + 20)) --count 20",)),

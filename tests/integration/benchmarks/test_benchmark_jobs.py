@@ -13,7 +13,7 @@ from benchmarks.jobs.runs import Run, Workload
 from benchmarks.jobs.table import results, rows_of
 from benchmarks.queues.rabbitmq import MISSING
 
-pytestmark = [pytest.mark.release, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(400)]
 
 SMALL = Workload(jobs=80, workers=3, longest_ms=400)
 CRASHES = (sys.executable, "-c", "print('ready', flush=True); input(); raise SystemExit('no such library')")

@@ -14,7 +14,7 @@ from benchmarks.load.control import Control
 from benchmarks.load.workloads import Variant
 
 pytestmark = [
-    pytest.mark.release,
+    pytest.mark.nightly,
     pytest.mark.skipif(sys.platform != "linux" or not shutil.which("cc"), reason="needs Linux and a C compiler"),
 ]
 

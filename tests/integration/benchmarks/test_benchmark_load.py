@@ -15,7 +15,7 @@ from benchmarks.load.generator import Load, LoadError
 from benchmarks.load.workloads import VARIANTS, Shape, Variant
 
 pytestmark = [
-    pytest.mark.release,
+    pytest.mark.nightly,
     pytest.mark.skipif(sys.platform != "linux" or not shutil.which("cc"), reason="needs Linux and a C compiler"),
 ]
 

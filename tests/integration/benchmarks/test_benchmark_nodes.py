@@ -28,7 +28,7 @@ def running(process: Path) -> bytes:
         return b""
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 def test_nothing_is_left_of_a_benchmark_that_was_killed() -> None:
     benchmark = subprocess.Popen([sys.executable, "-c", PROGRAM], cwd=ROOT, stdout=subprocess.PIPE, text=True)
     assert benchmark.stdout is not None

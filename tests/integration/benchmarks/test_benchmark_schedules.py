@@ -8,7 +8,7 @@ from benchmarks.schedules.__main__ import Plan, measure, timing
 from benchmarks.schedules.clients import Arrival
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 @pytest.mark.timeout(300)
 def test_each_record_arrives_once_across_the_failover(tmp_path):
     figures = {each.name: each.value for each in measure(Plan(2_000, 100, 3, 1, tmp_path))}

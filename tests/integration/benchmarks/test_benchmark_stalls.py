@@ -10,7 +10,7 @@ from benchmarks.stalls.scene import SIZE_MIN
 from benchmarks.stalls.table import play
 from raftkafka.model.api.cluster import Metadata
 
-pytestmark = pytest.mark.release
+pytestmark = pytest.mark.nightly
 
 
 @pytest.mark.timeout(900)

@@ -13,7 +13,7 @@ from benchmarks.slow_disk.__main__ import measure, with_slow_syncs
 from raftkafka.operations.local.processes import RK
 
 pytestmark = [
-    pytest.mark.release,
+    pytest.mark.nightly,
     pytest.mark.skipif(sys.platform != "linux" or not shutil.which("cc"), reason="needs Linux and a C compiler"),
 ]
 

@@ -13,7 +13,7 @@ from benchmarks.tiers.scene import Plan
 from tests.support.stores.object_stores import isolated
 
 pytestmark = [
-    pytest.mark.release,
+    pytest.mark.nightly,
     pytest.mark.timeout(900),
     pytest.mark.skipif(sys.platform != "linux" or not shutil.which("cc"), reason="needs Linux and a C compiler"),
 ]

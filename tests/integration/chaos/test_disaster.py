@@ -42,7 +42,7 @@ from tests.support.stores.object_stores import SeaweedFS, isolated
 from tests.support.stores.tiers import until_remote
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.release, pytest.mark.timeout(1_800)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(1_800)]
 
 MISSING_MAX_S = 20
 LOAD_S = 20

@@ -9,7 +9,7 @@ import pytest
 from tests.integration.chaos.power_cuts import cut_power
 from tests.support.faults.loop_disks import why_no_disks
 
-pytestmark = [pytest.mark.release, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(600)]
 
 
 async def test_records_are_missed_if_the_journal_is_deleted(tmp_path: Path) -> None:

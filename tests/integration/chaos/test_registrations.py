@@ -8,7 +8,7 @@ from tests.integration.chaos.registrations import Race
 from tests.integration.chaos.run import chaos_cluster, why_not
 from tests.support.nodes.fixtures import assert_no_traceback
 
-pytestmark = [pytest.mark.release, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(900)]
 
 
 async def test_no_id_is_lost_or_given_twice(tmp_path):

@@ -14,7 +14,7 @@ from tests.support.faults.hosts import Hosts
 from tests.support.faults.loop_disks import LoopDisk
 from tests.support.nodes.fixtures import assert_no_traceback
 
-pytestmark = [pytest.mark.release, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(600)]
 
 SECONDS = 5.0
 SEED = 7

@@ -16,7 +16,7 @@ from tests.support.nodes.security import PASSWORD, SECURE
 from tests.support.stores.object_stores import SeaweedFS, isolated
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.release, pytest.mark.timeout(1_800)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(1_800)]
 
 DISK_MIB = 48
 PARTITIONS = 6

@@ -61,7 +61,7 @@ async def test_a_user_who_may_empty_the_registry_needs_no_acl_on_a_subject(play)
     assert (await play(1, [1], races=0, acls=acls))["changed", "version"]
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 @pytest.mark.timeout(1800)
 async def test_random_acls_on_three_nodes(play):
     counts = await play(3, range(1, 21), races=20)

@@ -1,7 +1,7 @@
-"""A pytest plugin for the three levels of tests: `--level core,long` selects exactly these levels.
+"""A pytest plugin for the levels of tests: `--level core,long` selects exactly these levels.
 
-`make test` runs `core`, `.ci/run` adds `long`, and `make release-check` adds `release`. A test has one level: that of
-its closest marker (parameter, function, class, module), or else that of its folder.
+`make test` runs `core`, `.ci/run` adds `long`, and `make release-check` adds `release`. `make nightly` runs `nightly`.
+A test has one level: that of its closest marker (parameter, function, class, module), or else that of its folder.
 
 Importing test files is slow, so a file is left out if its text shows that it has no test of a selected level. A marker
 must therefore be spelled `mark.LEVEL` in the test's file or in a `conftest.py` above it. Collection fails otherwise.
@@ -17,7 +17,7 @@ from typing import Final
 
 import pytest
 
-LEVELS: Final = ("core", "long", "release")
+LEVELS: Final = ("core", "long", "release", "nightly")
 FOLDERS: Final = {
     "unit": "core",
     "conformance/histories": "long",

@@ -141,6 +141,15 @@ def test_ci_records_no_pass_for_inputs_that_were_edited_during_the_run(check, so
     assert check("ci")[0] == 1
 
 
+def test_ci_leaves_out_a_part_that_the_release_check_has_run_with_the_same_inputs(check, source, monkeypatch):
+    monkeypatch.setattr(release, "PARTS", [replace(part, name=ci.PREFIX + part.name) for part in ci.PARTS])
+    assert "b" in check("release")[1]
+    assert "b" not in check("ci")[1]
+    source.write_text("2")
+    assert check("release", "--keep") == (0, {})
+    assert "b" in check("ci")[1]
+
+
 def test_every_input_exists():
     assert [each for part in ci.PARTS for each in part.inputs.split() if not files_in(ROOT, "--", each)] == []
 
@@ -191,7 +200,7 @@ def files_of(part):
     return set().union(*map(below, part.paths())).difference(*map(below, ignored))
 
 
-@pytest.mark.parametrize("parts", [ci.PARTS, release.OWN_PARTS], ids=["ci", "release"])
+@pytest.mark.parametrize("parts", [ci.PARTS, release.OWN_PARTS, nightly.TESTS], ids=["ci", "release", "nightly"])
 def test_every_test_file_belongs_to_exactly_one_part(parts):
     found = Counter(file for part in parts for file in files_of(part))
     assert found == Counter((ROOT / "tests").rglob("test_*.py"))

@@ -21,6 +21,6 @@ def test_no_commit_passes_a_record_that_is_not_done():
     assert sum(any(map(any, each.histories)) for each in outcomes) > len(outcomes) / 3
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 def test_the_check_finds_the_faults_of_an_earlier_release():
     assert any(each.passed() for each in outcomes_of(draw(1, 100), release(RELEASE_0_6_0).python))
