@@ -24,6 +24,7 @@ OF_CONSUMER_PROTOCOL: Final = 10
 OF_SHARE_GROUPS: Final = ("TestShareGroupETL", "TestShareGroupAckOnClose", "TestShareGroupOffsetsAdmin")
 
 
+@pytest.mark.nightly
 @pytest.mark.timeout(900)
 async def test_its_own_tests_pass(new_cluster, tmp_path: Path):
     if missing := compiled("franz-go", "franz").missing:

@@ -52,7 +52,7 @@ def test_a_rare_order_of_events_breaks_nothing(seed: int) -> None:
     assert "complete points" in actions_of(seed)
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 def test_the_seeds_reach_the_rarer_paths() -> None:
     """Histories change with each commit, so seeds are run until each path was taken."""
     lacking = set(PATHS)

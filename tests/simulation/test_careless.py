@@ -52,7 +52,7 @@ def test_a_seed_follows_advice_and_loses_nothing() -> None:
     assert any(each.startswith("remedy: ") for each in reached)
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 def test_the_seeds_reach_each_mistake_and_remedy() -> None:
     """A remedy is taken from the text of a message, so a new wording could silence it."""
     lacking = set(PATHS)
@@ -62,7 +62,7 @@ def test_the_seeds_reach_each_mistake_and_remedy() -> None:
     pytest.fail(f"no seed has {lacking}")
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 @pytest.mark.parametrize("name", ["remove_without_seeing_the_store", "restore_what_expires_at_once"])
 def test_a_deliberate_bug_is_found(name: str) -> None:
     """`make sim-bugs` searches for the others."""

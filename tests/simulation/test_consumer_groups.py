@@ -174,7 +174,7 @@ async def test_a_slow_first_join_is_no_second_admission():
     assert [each.ends_at for each in group.history.stints] == [4.5]
 
 
-@pytest.mark.parametrize("seed", [1, 2, *[pytest.param(each, marks=pytest.mark.release) for each in range(3, 9)]])
+@pytest.mark.parametrize("seed", [1, 2, *[pytest.param(each, marks=pytest.mark.nightly) for each in range(3, 9)]])
 def test_a_seed_breaks_nothing(seed: int) -> None:
     outcome = SCENARIO.simulate(seed, faults_s=4.0)
     assert not outcome.violations, f"make sim SCENARIO=groups SECONDS_OF_FAULTS=4 SEED={seed}: {outcome.violations}"

@@ -102,13 +102,13 @@ def test_a_fault_takes_nothing_with_it(first: int, fault: str, action: str) -> N
     pytest.fail(f"no seed has led to {action}")
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 def test_a_seed_replays_exactly() -> None:
     faults = ("gone", "disk_fills", "task_failure", "wiped_majority")
     assert SCENARIO.simulate(3, faults=faults).hash == SCENARIO.simulate(3, faults=faults, readable=True).hash
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 @pytest.mark.parametrize(("bug", "invariant"), [("copy_into_the_margin", "C1"), ("trust_the_cluster_id", "C2")])
 def test_a_deliberate_bug_is_found(bug: str, invariant: str) -> None:
     assert invariant in HUNTS.detect(bug).invariants

@@ -183,7 +183,7 @@ def test_a_healthy_job_is_lost_with_two_workers(story: Story, last_killer: Place
     assert story.found() == found
 
 
-@pytest.mark.parametrize("seed", [1, *[pytest.param(each, marks=pytest.mark.release) for each in range(2, 9)]])
+@pytest.mark.parametrize("seed", [1, *[pytest.param(each, marks=pytest.mark.nightly) for each in range(2, 9)]])
 def test_a_seed_breaks_nothing(seed: int) -> None:
     outcome = SCENARIO.simulate(seed)
     assert not outcome.violations, f"make sim SCENARIO=jobs SEED={seed}: {outcome.violations}"

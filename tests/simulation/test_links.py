@@ -126,7 +126,7 @@ def test_a_deliberate_bug_is_found() -> None:
     assert "L1" in HUNTS.detect("copy_no_markers", 5).invariants
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(1, 7))
 def test_a_seed_breaks_nothing(seed: int) -> None:
     outcome = SCENARIO.simulate(seed)

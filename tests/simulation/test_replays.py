@@ -20,7 +20,7 @@ print({name: each.simulate(int(sys.argv[1]), faults_s=3.0, readable=True).hash f
 
 
 @pytest.mark.timeout(1_200)  # every scenario twice, on a machine that may be busy
-@pytest.mark.parametrize("seed", [3, *[pytest.param(each, marks=pytest.mark.release) for each in (1, 2, 4, 5)]])
+@pytest.mark.parametrize("seed", [3, *[pytest.param(each, marks=pytest.mark.nightly) for each in (1, 2, 4, 5)]])
 def test_one_seed_is_one_history(seed: int) -> None:
     """The other process tells the story, has another hash seed, and loses seconds between two looks at a real clock."""
     hash_seed = "2" if os.environ.get("PYTHONHASHSEED") == "1" else "1"

@@ -49,7 +49,7 @@ def test_a_note_in_the_target_is_a_violation() -> None:
     assert checks.violations(ScheduleHistory(strangers=[b"taken"])) == ["D2: the target has the unknown key b'taken'"]
 
 
-@pytest.mark.parametrize("seed", [1, *[pytest.param(each, marks=pytest.mark.release) for each in range(5, 9)]])
+@pytest.mark.parametrize("seed", [1, *[pytest.param(each, marks=pytest.mark.nightly) for each in range(5, 9)]])
 def test_a_seed_breaks_nothing(seed: int) -> None:
     outcome = SCENARIO.simulate(seed)
     assert not outcome.violations, f"make sim SCENARIO=schedules SEED={seed}: {outcome.violations}"

@@ -213,7 +213,7 @@ def test_a_node_that_is_deposed_as_leader_and_as_coordinator_delivers_nothing() 
     assert world.run(run()).unexpected == []
 
 
-@pytest.mark.parametrize("seed", [1, *[pytest.param(each, marks=pytest.mark.release) for each in range(3, 9)]])
+@pytest.mark.parametrize("seed", [1, *[pytest.param(each, marks=pytest.mark.nightly) for each in range(3, 9)]])
 def test_a_seed_breaks_nothing(seed: int) -> None:
     outcome = SCENARIO.simulate(seed)
     assert not outcome.violations, f"make sim SCENARIO=shares SEED={seed}: {outcome.violations}"

@@ -20,7 +20,7 @@ def _explain(outcome: Outcome) -> str:
     [
         pytest.param(1, marks=pytest.mark.core),
         2,
-        *[pytest.param(each, marks=pytest.mark.release) for each in (3, 4, 5)],
+        *[pytest.param(each, marks=pytest.mark.nightly) for each in (3, 4, 5)],
     ],
 )
 def test_a_seed_breaks_nothing(seed: int) -> None:

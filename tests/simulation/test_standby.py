@@ -115,7 +115,7 @@ def test_each_cause_makes_a_link_stand_still_with_a_reason(cause: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "name", [pytest.param(each, marks=[] if each == "hide_the_copies" else [pytest.mark.release]) for each in PLOTS]
+    "name", [pytest.param(each, marks=[] if each == "hide_the_copies" else [pytest.mark.nightly]) for each in PLOTS]
 )
 def test_a_deliberate_bug_is_found(name: str) -> None:
     hunt = HUNTS.by_name[name]

@@ -139,7 +139,7 @@ def test_sizes_may_swing_but_not_grow() -> None:
     assert rules(checks.renewed_store(["x/1"], ["x/1", "x/2"])) == {checks.LEFTOVERS}
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 def test_the_seeds_reach_each_path() -> None:
     lacking = set(PATHS)
     for seed in range(1, 60):
@@ -150,7 +150,7 @@ def test_the_seeds_reach_each_path() -> None:
     pytest.fail(f"no seed has {lacking}")
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 def test_a_deliberate_bug_is_found() -> None:
     """`make sim-bugs` searches for the others."""
     assert HUNTS.detect("continue_after_missed_tombstones").seeds is not None

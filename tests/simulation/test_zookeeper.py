@@ -93,7 +93,7 @@ def test_what_is_allowed_is_not_called_wrong(history: ZkHistory) -> None:
     assert checkers.violations(history) == []
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 def test_clients_are_told_the_truth_under_faults() -> None:
     """One seed alone may never resume a session that has a watch."""
     kinds, resumed = set(), 0
@@ -107,13 +107,13 @@ def test_clients_are_told_the_truth_under_faults() -> None:
     assert resumed
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 @pytest.mark.parametrize("bug", ["tell_events_later", "leave_ephemerals"])
 def test_a_deliberate_bug_is_found(bug: str) -> None:
     assert HUNTS.detect(bug, seeds_max=30, faults_s=5.0).seeds is not None
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 def test_a_seed_tells_the_same_story_again() -> None:
     first, second = (Run(SCENARIO, 4, faults_s=3.0) for _ in range(2))
     assert first.outcome().hash == second.outcome().hash

@@ -42,6 +42,10 @@ TESTS = with_pytest(
         Part("storms", tests="integration/chaos", needs=".tools/stores jars-kafka-4.4"),
         Part("disasters", tests="integration/chaos/test_disaster.py", needs=".tools/stores"),
         Part("judges", tests="conformance", needs="conformance-jars conformance-clients"),
+        Part("suites", tests="conformance/kafka_suites", needs="conformance-jars"),
+        Part("programs", tests="conformance/programs conformance/links", needs="conformance-jars conformance-programs"),
+        Part("runbooks", tests="manual/runbooks", needs="conformance-jars"),
+        Part("simulator", tests="simulation", is_patient=True),
     ],
     "--level nightly --durations 10 -p tools.checks.early_reports",
 )

@@ -26,6 +26,8 @@ from tests.compatibility.previous.tree import (
 
 _FOR_CONTRIBUTORS: Final = "::test_its_blocks_run[docs/internals/"
 """The commands of these pages run the old release's own test tools."""
+_WITHOUT_SECURITY: Final = "[plain"
+"""These tests repeat the commands that a runbook's other tests give to a secured cluster."""
 _TIMEOUT_S: Final = 400
 """An old test cannot get a marker when its default limit proves too short for a busy machine."""
 
@@ -56,6 +58,7 @@ def _run(tree: Path, files: Sequence[str], elsewhere: set[str]) -> list[str]:
     command += ["--continue-on-collection-errors", "--tb=native", f"--timeout={_TIMEOUT_S}"]
     # The old tests sign their tokens in a way that PyJWT has deprecated since.
     command += ["-W", "ignore:Passing a key that is not a jwt.Key"]
+    command += ["-k", f"not {_WITHOUT_SECURITY}"]
     command += [*(f"--deselect={file}{_FOR_CONTRIBUTORS}" for file in files), *files]
     code = subprocess.run(command, cwd=tree, env=environment_of(tree), check=False).returncode
     if code not in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED) or not saved.exists():

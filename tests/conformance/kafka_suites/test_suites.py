@@ -13,7 +13,11 @@ from tests.support.apache_kafka import MISSING, compiled, run
 from tests.support.nodes.fixtures import ClusterFactory
 
 _MISSING: Final = MISSING or (None if SUITE_JARS.is_dir() else "needs Kafka's tests: make jars-suites-4.4")
-pytestmark = [pytest.mark.skipif(_MISSING is not None, reason=_MISSING or ""), pytest.mark.timeout(300)]
+pytestmark = [
+    pytest.mark.nightly,
+    pytest.mark.skipif(_MISSING is not None, reason=_MISSING or ""),
+    pytest.mark.timeout(300),
+]
 
 
 @pytest.fixture(scope="session")

@@ -26,7 +26,11 @@ from tests.support.links.commands import WITH_ACLS, LinkCommand
 from tests.support.links.observer import PATIENCE_S, Observer, right, wait_despite_errors
 from tests.support.links.workload import CODECS, Member, TransactionalWriter, Writer, continued, workload
 
-pytestmark = [pytest.mark.skipif(MISSING is not None, reason=str(MISSING)), pytest.mark.timeout(900)]
+pytestmark = [
+    pytest.mark.nightly,
+    pytest.mark.skipif(MISSING is not None, reason=str(MISSING)),
+    pytest.mark.timeout(900),
+]
 
 COMPACTS = {"cleanup_policy": "compact", "segment_ms": 2_000, "min_cleanable_dirty_ratio": 0.01}
 COMPLETE = ["compressed", "payments", "stamped", "trimmed", "growing", "late"]

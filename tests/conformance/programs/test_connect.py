@@ -18,7 +18,7 @@ from tests.support.clusters import Cluster
 from tests.support.nodes.ports import free_port
 from tests.support.waiting import eventually
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(600)]
 
 TOPIC: Final = "numbers"
 TASKS: Final = 2

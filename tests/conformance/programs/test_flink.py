@@ -22,7 +22,7 @@ from tests.conformance.programs.jvm import java
 from tests.conformance.programs.reading import reading
 from tests.support.clusters import Cluster
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(600)]
 
 SOURCE: Final = "orders"
 COPY: Final = "copies"

@@ -11,7 +11,7 @@ from tests.conformance.programs.jvm import java
 from tests.conformance.programs.reading import reading
 from tests.support.clusters import Cluster
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(600)]
 
 
 async def test_a_transactional_listener_copies_each_record_once(cluster: Cluster, tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ from tests.conformance.copying import COPY, GROUP, SOURCE, survives_kills
 from tests.conformance.programs.jvm import java
 from tests.support.clusters import Cluster
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(600)]
 
 
 async def test_a_state_store_counts_each_record_once(cluster: Cluster, tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""The runbooks run on secured clusters. The release check also runs them on clusters without security."""
+"""The runbooks run on secured clusters. `make nightly` also runs them on clusters without security."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ __all__ = ["new_cluster", "pytest_runtest_makereport"]
 
 
 @pytest.fixture(
-    params=[pytest.param(PRODUCTION, id="secured"), pytest.param(None, id="plain", marks=pytest.mark.release)]
+    params=[pytest.param(PRODUCTION, id="secured"), pytest.param(None, id="plain", marks=pytest.mark.nightly)]
 )
 def new_site(new_cluster: ClusterFactory, request: pytest.FixtureRequest) -> ClusterFactory:
     """Like `new_cluster`, with and without security. A secured site has only its own super user."""

@@ -24,7 +24,7 @@ def test_extreme_values_cause_no_fault(name):
     assert run(name, 0) == ([], set())
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 @pytest.mark.parametrize("name", STORIES)
 @pytest.mark.parametrize("seed", range(1, 6))
 def test_with_more_seeds(name, seed):

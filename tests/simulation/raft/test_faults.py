@@ -206,7 +206,7 @@ def test_no_seed_breaks_raft(seed: int) -> None:
     assert len(world.acknowledged) > 20
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 def test_one_seed_tells_one_story() -> None:
     """A seed must be deterministic, or a failure could not be replayed."""
     stories = []
