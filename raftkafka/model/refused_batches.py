@@ -45,7 +45,7 @@ def start_of(row: Row, *, of_next: bool = False) -> BatchStart | None:
     if len(row.records) < NUMBERS_BYTES:
         return None
     last_delta, producer_id, epoch, sequence = _NUMBERS.unpack_from(row.records)
-    if producer_id < 0:
+    if producer_id < 0 or last_delta < 0:  # a batch that claims no records would be behind itself
         return None
     return BatchStart(producer_id, epoch, (sequence + last_delta + 1) % _SEQUENCES if of_next else sequence)
 

@@ -123,6 +123,15 @@ async def test_a_damaged_batch_does_not_cost_the_next_one(client):
     assert await codes(client, 1) == [E.NONE]
 
 
+async def test_no_batch_is_behind_one_that_claims_no_records(client):
+    empty = numbered(0)
+    empty[23:27] = (-1).to_bytes(4, signed=True)  # the last offset delta
+    with patch.object(Orders, "topic_id", return_value=None), patch.dict(client.image.topic_ids, clear=True):
+        await client.send(frame([(0, empty)]))
+        assert client.rows() == [[(E.UNKNOWN_TOPIC_OR_PARTITION, -1)]]
+    assert await codes(client, 0) == [E.NONE]
+
+
 async def test_other_partitions_producers_and_connections_are_not_affected(client):
     await no_lease(client, 0)
     assert await codes(client, 1, partition=1) + await codes(client, 1, producer_id=8) == [E.NONE] * 2
