@@ -21,6 +21,14 @@ Excuses = Mapping[str, tuple[Kind, str]]
 """A key is a file, a test, or a test with its parameters. Everything that it covers must fail."""
 
 EXCUSES: Final[Excuses] = {
+    "tests/manual/runbooks/test_backup_page.py": (
+        Kind.CORRECTED,
+        "the test expects a restored log to end at its last record, where running consumers missed new records",
+    ),
+    "tests/manual/runbooks/test_damage_pages.py::test_a_single_node_imports_its_logs_after_it_has_lost_its_metadata": (
+        Kind.STRICTER,
+        "the page lets an emptied node found a new cluster, which needs cluster.found.again",
+    ),
     "tests/manual/runbooks/test_history_page.py": (
         Kind.STRICTER,
         "the tests let emptied voters found a second cluster, which needs cluster.found.again",
