@@ -69,9 +69,13 @@ async def test_after_an_exception_the_flush_is_short_and_its_loss_is_a_note(clus
 
 @pytest.mark.usefixtures("impatient")
 async def test_a_timeout_during_the_last_flush_stays_a_timeout(cluster, caplog):
-    with pytest.raises(TimeoutError):
-        async with asyncio.timeout(0.01), producer_of(cluster) as producer:
+    async def end_too_late() -> None:
+        async with asyncio.timeout(None) as timeout, producer_of(cluster) as producer:
             producer.send("unknown", b"x").cancel()
+            timeout.reschedule(asyncio.get_running_loop().time())
+
+    with pytest.raises(TimeoutError):
+        await end_too_late()
     assert "1 record was not acknowledged" in caplog.text
 
 
