@@ -1,4 +1,4 @@
-"""An application on confluent-kafka: a producer that never pauses, and a consumer group that reads its records.
+"""An application on confluent-kafka: a steady producer, and a consumer group that reads its records.
 
 `python -m tests.deployment.machines.load SETTINGS TOPIC` takes librdkafka's settings as JSON. For each line on standard input, it
 waits for further records in each partition, writes over new connections too, and prints a line. At the end of the input
@@ -22,7 +22,8 @@ from tests.support.waiting import wait_until
 
 PARTITIONS: Final = 6
 MORE: Final = 20
-PAUSE_S: Final = 0.005
+PAUSE_S: Final = 0.025
+"""Each partition gets several records a second, so no restart goes unseen. More would starve the commands under test."""
 PATIENCE_S: Final = 120.0
 """Also the time after which a write fails. It is the default of Kafka's Java client, and less than librdkafka's."""
 
