@@ -44,7 +44,8 @@ OWN_PARTS = with_pytest(
         Part("pages", tests="manual/pages", needs="jars-kafka-4.4"),
         Part("examples", tests="manual/examples deployment/platforms"),
         Part("alerts", commands=("python -m tests.manual.alerts.run",)),
-        Part("pythons", commands=(f"python -m tests.deployment.platforms.pythons {' '.join(PYTHONS)}",)),
+        # The part `floors` has the oldest Python.
+        Part("pythons", commands=(f"python -m tests.deployment.platforms.pythons {' '.join(PYTHONS[1:])}",)),
         Part("systemd", commands=("python -m tests.deployment.systemd",)),
         Part("machines", commands=("python -m tests.deployment.machines --only life",)),
         Part(
