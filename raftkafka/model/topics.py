@@ -28,6 +28,9 @@ INTERNAL_TOPICS: Final = frozenset({OFFSETS_TOPIC, TRANSACTIONS_TOPIC})
 SCHEMAS_TOPIC: Final = "_schemas"
 """The log of a schema registry. It is an ordinary topic unless the registry of the nodes is on."""
 
+RETRY_PREFIX: Final = "__retry."
+"""Begins the name of a topic that has the retries of one share group."""
+
 SUBJECT_PREFIX: Final = f"{SCHEMAS_TOPIC}:"
 """An ACL names the subject `orders-value` as the topic `_schemas:orders-value`, a name that no topic can have."""
 
