@@ -21,7 +21,7 @@ from raftkafka.model.api.broker_lifecycle import HeldLogs, IsrMember, ListenerEn
 from raftkafka.model.api.quotas import QuotaSubject
 from raftkafka.model.backup import Restore, Saved
 from raftkafka.model.encoding.fields import LAST_UNLESS_DEFAULT, Size
-from raftkafka.model.features import SUPPORTED, FeatureRange
+from raftkafka.model.features import QUEUES, SUPPORTED, FeatureRange
 from raftkafka.model.ids import (
     NO_BROKER_EPOCH,
     BrokerEpoch,
@@ -34,6 +34,7 @@ from raftkafka.model.ids import (
     TimestampMs,
     TopicId,
 )
+from raftkafka.model.queues import QUEUE_CONFIGS
 from raftkafka.model.rights import AclBinding, ScramCredential
 from raftkafka.model.tiers import Claim, Head, HeadChange
 
@@ -525,4 +526,16 @@ def level_of(command: Command | type[Command]) -> int:
 
     `apply` refuses the configs and quotas that it does not know, so a command with a new one needs a case here.
     """
-    return getattr(command, "since_level", 1)
+    if isinstance(command, ChangeKafkaNodes):
+        return max(map(level_of, command.effects), default=1)
+    own: int = getattr(command, "since_level", 1)
+    if isinstance(command, CreateMirroredTopic):
+        return max(own, level_of(command.topic))
+    if isinstance(command, (CreateTopic, AlterTopicConfigs)):
+        return max([own, *[level_of_config(name) for name, value in command.configs.items() if value is not None]])
+    return own
+
+
+def level_of_config(name: str) -> int:
+    """The lowest feature level at which a topic may have the config."""
+    return QUEUES if name in QUEUE_CONFIGS else 1

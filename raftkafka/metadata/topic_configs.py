@@ -10,8 +10,10 @@ import re
 from collections.abc import Mapping
 from typing import Final, TypeVar
 
+from raftkafka.metadata.commands import level_of_config
 from raftkafka.model.api.configs import ConfigType
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import needs_level
 from raftkafka.settings.topics import ALL_CONFIGS, TOPIC_CONFIGS, WITHOUT_EFFECT
 
 _PLUS: Final = re.compile(r"^\+(?=[0-9])")
@@ -52,6 +54,13 @@ def why_invalid(key: str, value: str) -> str | None:
         return f"Invalid value for configuration {key}: longer than {config.accepted.chars_max} characters"
     wanted = config.accepted.check(_spelled(config.kind, value))
     return None if wanted is None else f"Invalid value {value!r} for configuration {key}: {wanted}"
+
+
+def check_level(configs: Mapping[str, str | None], level: int) -> None:
+    """Raises ApiError if one of the configs is set, and needs a higher feature level."""
+    for name, value in configs.items():
+        if value is not None and (needed := level_of_config(name)) > max(level, 1):
+            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, needs_level(f"the topic config {name}", needed, level))
 
 
 def why_not_together(configs: Mapping[str, str]) -> str | None:

@@ -30,7 +30,7 @@ class FeatureRange:
         return f"{self.lowest} to {self.highest}"
 
 
-SUPPORTED: Final = FeatureRange(lowest=1, highest=17)
+SUPPORTED: Final = FeatureRange(lowest=1, highest=18)
 """The levels of this version. A new command raises `highest` and names the level in `since_level`."""
 
 LOWEST_SERVED: Final = 17
@@ -85,6 +85,19 @@ DYNAMIC_LIMITS: Final = 16
 """The first level at which the connection limits and the dead-letter settings change at run time, and a quota limits
 changes to topics. An older node would refuse these keys, and its metadata would diverge.
 """
+
+QUEUES: Final = 18
+"""The first level with the topic configs of `model/queues.py`. An older node would refuse them, and its retention would
+delete unfinished records.
+"""
+
+
+def needs_level(what: str, needed: int, level: int) -> str:
+    """The refusal of something that the cluster's level does not allow yet."""
+    return (
+        f"{what} needs feature level {needed}, the cluster's metadata has {level}: "
+        "upgrade all nodes, and then run `rk cluster upgrade`"
+    )
 
 
 class KafkaFeature(NamedTuple):

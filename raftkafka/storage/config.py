@@ -10,6 +10,7 @@ from dataclasses import field, fields, replace
 from typing import Final
 
 from raftkafka.model.frozen import frozen
+from raftkafka.model.queues import groups_in
 from raftkafka.model.tiers import TIERED_CONFIG
 from raftkafka.record.compression import target_of
 from raftkafka.record.header import HEADER_BYTES
@@ -61,6 +62,8 @@ class LogConfig(LogValues):
     """True if `flush.messages` or `flush.ms` has a value."""
     is_schedule: bool = field(init=False, repr=False, compare=False)
     """True if each record of a client needs a due time."""
+    holding_groups: tuple[str, ...] = field(init=False, repr=False, compare=False)
+    """The share groups whose unfinished records stay in the log."""
 
     def __post_init__(self) -> None:
         compacts = "compact" in self.cleanup_policy
@@ -70,6 +73,7 @@ class LogConfig(LogValues):
         object.__setattr__(self, "roll_ms", roll_ms)
         object.__setattr__(self, "stamps_append_time", self.timestamp_type == LOG_APPEND_TIME)
         object.__setattr__(self, "is_schedule", bool(self.schedule_target))
+        object.__setattr__(self, "holding_groups", groups_in(self.retention_share_groups))
         object.__setattr__(self, "limits_unsynced", min(self.flush_messages, self.flush_ms) < INT64_MAX)
 
 

@@ -18,14 +18,13 @@ from raftkafka.metadata.group_configs import GROUP_CONFIGS, value_in_force
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.model.api.configs import ConfigSource, ConfigSynonym, ConfigType, DescribedConfig, ResourceType
 from raftkafka.model.frozen import frozen
-from raftkafka.model.schedules import TARGET_CONFIG, target_of
 from raftkafka.model.shared import Shared
 from raftkafka.settings import dynamic
 from raftkafka.settings.files.recognition import is_read, note_on
 from raftkafka.settings.keys import BY_NAME, KEYS
 from raftkafka.settings.keys.key import HOUR_MS, MINUTE_MS, Key
 from raftkafka.settings.security_keys import is_secret
-from raftkafka.settings.topics import TOPIC_CONFIGS, WITHOUT_EFFECT
+from raftkafka.settings.topics import LISTED_IF_SET, TOPIC_CONFIGS, WITHOUT_EFFECT
 from raftkafka.settings.topics.declaration import TopicConfig
 from raftkafka.settings.values import INT64_MAX, Settings, Voter
 
@@ -185,8 +184,7 @@ class TopicConfigs:
         found = self._topics.get(key)
         if found is None:
             if wanted is None:
-                # Kafka has no such config, and it cannot be set later. So only a schedule lists it unasked.
-                names = [name for name in _OF_TOPICS if name != TARGET_CONFIG or target_of(own)]
+                names = [name for name in _OF_TOPICS if name not in LISTED_IF_SET or own.get(name)]
             else:
                 names = list(filter(set(wanted).__contains__, _OF_TOPICS))
             configs = [self._config(name, own.get(name) if name in TOPIC_CONFIGS else None) for name in names]

@@ -29,6 +29,7 @@ from raftkafka.metadata.image import Image
 from raftkafka.metadata.size_limit import SizeLimit
 from raftkafka.model.api import Response, ResponseT_co
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
+from raftkafka.model.features import needs_level
 from raftkafka.model.ids import RaftIndex, Term, TimestampMs
 from raftkafka.model.slices import sliced
 from raftkafka.ports.consensus import Consensus, NotLeaderError, OutcomeUnknownError
@@ -157,8 +158,7 @@ class ControllerQueue:
         """Raises ApiError or UnstorableError unless every node can read the commands, and a snapshot of their result."""
         needed = max(map(level_of, sliced(commands)), default=0)
         if needed > image.feature_level and image.cluster_id:
-            text = f"this needs feature level {needed}, the cluster's metadata has {image.feature_level}"
-            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, text)
+            raise ApiError(ErrorCode.UNSUPPORTED_VERSION, needs_level("this", needed, image.feature_level))
         items = [encode_checked(each) for each in sliced(commands)]
         self._size_limit.admit(image, commands, sum(map(len, items)))
         return items

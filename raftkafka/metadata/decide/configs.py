@@ -26,7 +26,7 @@ from raftkafka.metadata.decide.tiered_configs import why_not_retained, why_not_t
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, GROUPS_MAX, why_not_for_group, why_too_large
 from raftkafka.metadata.image import ALL_BROKERS, Image, Topic
 from raftkafka.metadata.links import follows, read_only
-from raftkafka.metadata.topic_configs import is_known, spelled
+from raftkafka.metadata.topic_configs import check_level, is_known, spelled
 from raftkafka.model.api.configs import (
     AlterableConfig,
     AlterConfigsResource,
@@ -129,6 +129,7 @@ def _for_topic(image: Image, resource: AlterConfigsResource, settings: Settings)
     changes = {key: value for key, value in sliced(asked.items()) if is_known(key)}
     if (followed := why_followed(topic, changes)) is not None:
         raise ApiError(ErrorCode.POLICY_VIOLATION, followed)
+    check_level(changes, image.feature_level)
     _check(why_not_changed(image, settings, topic, changes))
     return AlterTopicConfigs(topic_id=topic.topic_id, configs=spelled(changes))
 

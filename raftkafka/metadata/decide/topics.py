@@ -21,7 +21,7 @@ from raftkafka.metadata.decide.sized_defaults import follows_factor
 from raftkafka.metadata.decide.tiered_configs import why_not_tiered
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.placement import EQUAL_SHARES, RandomSource, Shares, place
-from raftkafka.metadata.topic_configs import spelled, why_invalid, why_not_together
+from raftkafka.metadata.topic_configs import check_level, spelled, why_invalid, why_not_together
 from raftkafka.model.api import topics as api
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID, NodeId, TopicId
@@ -159,6 +159,7 @@ class _Creation:
         partitions = _assigned(self.image, topic) if topic.assignments else self._placed(topic)
         self._check_room(len(partitions), len(partitions[0]))
         configs = _valid_configs(topic)
+        check_level(configs, self.image.feature_level)
         if why := why_not_schedule(self.image, topic.name, configs):
             raise ApiError(ErrorCode.INVALID_CONFIG, why)
         if self.settings and (why := why_not_tiered(self.image, self.settings, topic.name, configs)):

@@ -10,6 +10,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Final, TypeVar
 
+from raftkafka.model.queues import QUEUE_CONFIGS
+from raftkafka.model.schedules import TARGET_CONFIG
 from raftkafka.settings.topics.declaration import TopicConfig, declared_in, text_of
 from raftkafka.settings.topics.others import NOT_STORED, STORED_WITHOUT_EFFECT, UNTYPED, TopicValues
 
@@ -52,6 +54,8 @@ TOPIC_CONFIGS: Final[Mapping[str, TopicConfig]] = {
 }
 """The configs that the metadata stores."""
 TIERING_CONFIGS: Final = frozenset(filter(_is_of_tiering, TOPIC_CONFIGS))
+LISTED_IF_SET: Final = frozenset({TARGET_CONFIG, *QUEUE_CONFIGS})
+"""Kafka has no such configs, so DescribeConfigs lists them only for a topic that has a value, or on request."""
 
 
 def overridden(broker: _Values, topic: Mapping[str, str]) -> _Values:

@@ -11,13 +11,14 @@ from typing import Final, Generic, TypeVar
 
 from raftkafka.model.api.configs import ConfigType
 from raftkafka.model.frozen import frozen
+from raftkafka.model.queues import group_item, groups_in
 from raftkafka.model.topics import why_illegal
 
 INT32_MAX: Final = (1 << 31) - 1
 INT64_MAX: Final = (1 << 63) - 1
 VALUE_CHARS_MAX: Final = 1_024
 LIST_CHARS_MAX: Final = 32_767
-"""Maximum length of a throttled-replica list, so that a command with all such lists fits in a Raft entry."""
+"""Maximum length of a list of replicas or groups, so that a command with all such lists fits in a Raft entry."""
 
 _REPLICAS: Final = re.compile(r"\d{1,9}:\d{1,9}(,\d{1,9}:\d{1,9})*")
 _VERSION: Final = re.compile(r"\d+(\.\d+)+(-IV\d+)?", re.ASCII)
@@ -98,6 +99,13 @@ def _replicas(value: str) -> str | None:
     return None if fits else "expected '*' or partition:broker,partition:broker,..."
 
 
+def _groups(value: str) -> str | None:
+    """A group has only one spelling, or SUBTRACT could miss it."""
+    items = set(value.split(",")) if value else set()
+    fits = items == {group_item(each) for each in groups_in(value)}
+    return None if fits else "expected group ids between commas, with %25 for '%', %2C for ',' and %20 for a space"
+
+
 def _topic_name(value: str) -> str | None:
     return why_illegal(value) if value else None
 
@@ -110,5 +118,7 @@ BOOLEAN: Final = Accepted(kind=ConfigType.BOOLEAN, check=_among("true", "false")
 RATIO: Final = Accepted(kind=ConfigType.DOUBLE, check=_ratio, read=float)
 CLEANUP_POLICY: Final = Accepted(kind=ConfigType.LIST, check=_cleanup_policy, read=str)
 REPLICAS: Final = Accepted(kind=ConfigType.LIST, check=_replicas, read=str, chars_max=LIST_CHARS_MAX)
+GROUPS: Final = Accepted(kind=ConfigType.LIST, check=_groups, read=str, chars_max=LIST_CHARS_MAX)
+TEXT: Final = Accepted(kind=ConfigType.STRING, check=lambda _: None, read=str)
 VERSION: Final = Accepted(kind=ConfigType.STRING, check=_version, read=str)
 TOPIC_NAME: Final = Accepted(kind=ConfigType.STRING, check=_topic_name, read=str)

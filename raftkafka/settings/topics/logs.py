@@ -9,8 +9,18 @@ from __future__ import annotations
 from typing import Final
 
 from raftkafka.model.frozen import frozen
+from raftkafka.model.queues import GROUPS_CONFIG
 from raftkafka.model.schedules import TARGET_CONFIG
-from raftkafka.settings.topics.accepted import CLEANUP_POLICY, INT64_MAX, RATIO, TOPIC_NAME, int32, int64, one_of
+from raftkafka.settings.topics.accepted import (
+    CLEANUP_POLICY,
+    GROUPS,
+    INT64_MAX,
+    RATIO,
+    TOPIC_NAME,
+    int32,
+    int64,
+    one_of,
+)
 from raftkafka.settings.topics.declaration import BrokerKey, typed
 
 _LOCAL_RETENTION: Final = "how much of a tiered topic stays on disk; -2: as its total retention"
@@ -83,6 +93,14 @@ class LogValues:
         meaning="bytes to retain per partition; -1: no limit",
         broker=BrokerKey(name="log.retention.bytes"),
         mirror_inherits=True,
+    )
+    retention_share_groups: str = typed(
+        GROUPS_CONFIG,
+        GROUPS,
+        default="",
+        meaning="share groups whose unfinished records neither retention nor compaction deletes",
+        broker=None,
+        mirror_inherits=False,
     )
     cleanup_policy: str = typed(
         "cleanup.policy",

@@ -13,7 +13,6 @@ from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.topic_configs import why_invalid as why_not_of_topic
 from raftkafka.model.api.configs import ConfigType, DescribedConfig
 from raftkafka.model.ids import TopicId
-from raftkafka.model.schedules import TARGET_CONFIG
 from raftkafka.settings.dynamic import CLUSTER_WIDE
 from raftkafka.settings.kafka_keys import EXPLAINED, UNUSED, ZOOKEEPER_KEYS
 from raftkafka.settings.keys import BY_NAME
@@ -98,7 +97,8 @@ def keys_of_brokers() -> Iterator[tuple[str, str]]:
 def configs_of_topics() -> Iterator[tuple[str, str]]:
     topic = Topic(name="t", topic_id=TopicId(bytes(16)), configs={}, partitions=())
     configs = TopicConfigs(ConfigView(settings=Settings(), image=Image.empty()))
-    for each in (*configs.of(topic.configs), *configs.of(topic.configs, (TARGET_CONFIG,))):
+    unlisted = tuple(TOPIC_CONFIGS.keys() - {each.name for each in configs.of(topic.configs)})
+    for each in (*configs.of(topic.configs), *configs.of(topic.configs, unlisted)):
         yield each.name, "accepted"
         yield from _described(each)
         if each.name not in TOPIC_CONFIGS:

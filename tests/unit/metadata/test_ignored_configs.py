@@ -28,6 +28,7 @@ READ_ELSEWHERE = {
     "leader.replication.throttled.replicas": "broker/fetch/throttle.py",
     "min.insync.replicas": "broker/replication/reconciler.py",
     "remote.log.delete.on.disable": "metadata/applying/configs.py",
+    "tasks.application": "model/queues.py",
     "unclean.leader.election.enable": "metadata/election.py",
 }
 """The topic configs that are no part of a log's config, each with a module that reads it."""
