@@ -100,6 +100,9 @@ def log_config(settings: LogSettings, topic: Mapping[str, str] | None = None) ->
     )
     if config.is_schedule and config.compacts:
         config = replace(config, cleanup_policy="delete")  # the broker's default policy would remove waiting records
+    if config.holding_groups and config.compacts:
+        # Only the broker's default policy gets here. Its compaction would remove unfinished records.
+        config = replace(config, cleanup_policy="delete" if config.deletes else "")
     if own.get(TIERED_CONFIG) == "true":
         return _tiered(config, uploads=own.get("remote.log.copy.disable") != "true")
     # The configs of tiering have no effect on this topic.

@@ -50,11 +50,11 @@ from raftkafka.model.api.configs import (
 )
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.schedules import TARGET_CONFIG
 from raftkafka.model.shared import Shared
 from raftkafka.model.slices import sliced
 from raftkafka.model.takeover import change_of_order
 from raftkafka.ports.tls import Tls
+from raftkafka.settings.topics import LISTED_IF_SET
 from raftkafka.settings.values import Settings
 
 
@@ -186,7 +186,8 @@ class ConfigsHandler:
     def _replacing(self, resource: AlterConfigsResource) -> AlterConfigsResource:
         """The incremental changes that replace all of the resource's configs with these."""
         own = _stored(self._store.image, resource) or {}
-        given = {TARGET_CONFIG, *[each.name for each in resource.configs]}  # a schedule cannot lose its target
+        # A tool that knows only Kafka's configs must not take a schedule's target, or the hold of a queue's groups.
+        given = {*LISTED_IF_SET, *[each.name for each in resource.configs]}
         gone = [AlterableConfig(name=each, operation=AlterOperation.DELETE) for each in own if each not in given]
         return replace(resource, configs=(*resource.configs, *gone))
 

@@ -104,6 +104,7 @@ class TaskKind(StrEnum):
     JOURNAL_COMMIT = "journal commit", Unit.PARTITION
     FLUSH = "flush", Unit.TASK, _RESTARTS
     RETENTION = "retention", Unit.TASK, _RESTARTS
+    BACKLOGS = "retention of backlogs", Unit.TASK, _RESTARTS
     COMPACTION = "compaction", Unit.TASK, _RESTARTS
     PRODUCER_EXPIRY = "producer id expiration", Unit.TASK, _RESTARTS
 
@@ -197,6 +198,7 @@ _REMEDIES: Final[dict[Action, set[TaskKind]]] = {
         TaskKind.UNANSWERED_BATCHES,
     },
     Action.CHECK_DEAD_LETTERS: {TaskKind.DEAD_LETTERS},
+    Action.REDUCE_BACKLOG: {TaskKind.BACKLOGS},
     Action.CHECK_SCHEDULES: {TaskKind.SCHEDULE_REPLAY, TaskKind.SCHEDULE_DELIVERY},
     Action.CHECK_LINK: {TaskKind.LINK_FOLLOWER, TaskKind.LINK_COPIER, TaskKind.LINK_FETCHER, TaskKind.LINK_COPY},
     Action.CHECK_STORE: {

@@ -45,6 +45,9 @@ class Retention:
                 pause()
             if gone:
                 _log.info("%s: %d old segments deleted, starts at %d", partition, gone, partition.log.log_start_offset)
+                if partition.log.config.holding_groups and partition.is_leader:
+                    # Its followers delete only what their leader has deleted, and an idle fetch would not tell them.
+                    partition.waiting_fetches.log_end_moved()
 
     def _delete_some_segments(self, opened: OpenLogDir, partition: Partition) -> int:
         """Return the number of deleted segments. May pause."""

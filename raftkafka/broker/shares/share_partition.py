@@ -203,7 +203,8 @@ class SharePartition:
             raise self._search_errors.pop()
         # With read_committed, an open transaction belongs to the future.
         partition, start = self.partition, int(self.end_offset(settings))
-        if settings.auto_offset_reset == "earliest":
+        # A topic that names the group has kept its records for it.
+        if settings.auto_offset_reset == "earliest" or self.group_id in partition.log.config.holding_groups:
             start = partition.earliest_offset
         elif settings.auto_offset_reset != "latest":
             since_ms = max(0, self._context.clock.now_ms() - reset_age_ms(settings.auto_offset_reset))

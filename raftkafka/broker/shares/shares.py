@@ -9,6 +9,7 @@ from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.shares.calls import Calls
 from raftkafka.broker.shares.descriptions import ShareDescriptions
+from raftkafka.broker.shares.holds import Holds
 from raftkafka.broker.shares.reminders import Reminders
 from raftkafka.broker.shares.sessions import Sessions
 from raftkafka.broker.shares.table import ShareTable
@@ -31,6 +32,7 @@ class Shares:
     descriptions: ShareDescriptions
     groups: GroupCoordinator
     reminders: Reminders
+    holds: Holds
 
     async def tidy(self) -> None:
         """Drop what is idle or deleted, and look after the records of groups whose members do not fetch."""

@@ -16,6 +16,7 @@ from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.steady_clock import SteadyClock
 from raftkafka.broker.object_store.store_clock import StoreClock
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.shares.holds import Holds, waits_for_groups
 from raftkafka.broker.tiering.overdue_hold import OverdueHold
 from raftkafka.broker.tiering.remote_retention import Retained, retained_despite_loss, retained_from
 from raftkafka.model.ids import LeaderEpoch, Offset, TimestampMs
@@ -30,9 +31,10 @@ _Judge = Callable[[Partition, Objects, TimestampMs], Awaitable[Retained]]
 class LeaderRetention:
     """The retention of one node's leaders, and the clocks that it goes by."""
 
-    def __init__(self, objects: Objects, clock: Clock, *, hold_ms: int = 0) -> None:
+    def __init__(self, objects: Objects, clock: Clock, group_holds: Holds, *, hold_ms: int = 0) -> None:
         """`hold_ms` is the wait of records that are overdue at the first look."""
         self._objects = objects
+        self._group_holds = group_holds
         self._wall_clock = clock
         self._steady_clock = SteadyClock(clock)
         self._store_clock = StoreClock(objects, self._steady_clock)
@@ -52,6 +54,20 @@ class LeaderRetention:
             StoreError: the store has failed, or records stay because it does not confirm this node's clock.
             ApiError, CorruptionError, StorageError: as `HeadCommits.commit` and `retained_from`.
         """
+        if waits_for_groups(partition) and await self._is_past_retention(partition):
+            async with self._group_holds.lifted([partition]):
+                return await self._apply(partition)
+        return await self._apply(partition)
+
+    async def _is_past_retention(self, partition: Partition) -> bool:
+        """Whether records would be deleted if no share group held them."""
+        try:
+            retained = await retained_from(partition, self._objects, self._steady_clock.now_ms(), ignores_groups=True)
+        except BadObjectError:
+            return True
+        return retained.start > partition.earliest_offset
+
+    async def _apply(self, partition: Partition) -> bool:
         epoch = partition.check_leader(partition.leader_epoch).leader_epoch
         try:
             retained, why_more_stays = await self._by_confirmed_time(partition, retained_from)
@@ -102,5 +118,8 @@ async def _despite_loss(partition: Partition, objects: Objects, now_ms: Timestam
 
 async def _raise_start(partition: Partition, epoch: LeaderEpoch, start: Offset) -> None:
     partition.check_leader(epoch)
+    # A group may have been reset or named during the downloads. The next round then judges again.
+    if start > max(partition.earliest_offset, partition.log.cleanup.retention_limit()):
+        return
     if start > partition.head.start and partition.remote is not None:
         await partition.remote.raise_start(partition, start)

@@ -16,6 +16,7 @@ from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.ids import Offset, TimestampMs
 from raftkafka.ports.object_store import BadObjectError
+from raftkafka.settings.values import INT64_MAX
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.tier import formats
 from raftkafka.storage.tier.formats import Entry
@@ -32,8 +33,10 @@ class Retained(NamedTuple):
     """
 
 
-async def retained_from(partition: Partition, objects: Objects, now_ms: TimestampMs) -> Retained:
-    """Find the first segment, remote or local, that has not expired.
+async def retained_from(
+    partition: Partition, objects: Objects, now_ms: TimestampMs, *, ignores_groups: bool = False
+) -> Retained:
+    """Find the first segment, remote or local, that has not expired, or that a share group has not finished.
 
     Raises:
         StoreError: the manifest cannot be read.
@@ -43,6 +46,7 @@ async def retained_from(partition: Partition, objects: Objects, now_ms: Timestam
     log = partition.log
     config = log.config
     start = partition.earliest_offset
+    limit = INT64_MAX if ignores_groups else log.cleanup.retention_limit()
 
     if head.manifest and start < head.end:
         directory = objects.directory(partition.topic_partition)
@@ -54,14 +58,16 @@ async def retained_from(partition: Partition, objects: Objects, now_ms: Timestam
             if entry.is_page:
                 continue  # A page only groups remote segments, and the walk yields these next.
             later_bytes -= entry.size
-            if not _has_expired(config, age_ms=now_ms - entry.newest_ms, later_bytes=later_bytes):
+            if entry.end > limit or not _has_expired(config, age_ms=now_ms - entry.newest_ms, later_bytes=later_bytes):
                 is_stale = start > head.start or remote_bytes != head.size_bytes or head.start_epoch < 0
                 return Retained(start=start, is_manifest_stale=is_stale)
             start = entry.end
 
     # The store keeps nothing. Judge the local segments too, unless the partition has changed during the downloads.
     if partition.head is head and partition.leader is not None:
-        start = log.cleanup.retained_from(start, now_ms=now_ms, high_watermark=partition.high_watermark)
+        start = log.cleanup.retained_from(
+            start, now_ms=now_ms, high_watermark=Offset(min(partition.high_watermark, limit))
+        )
     return Retained(start=start, is_manifest_stale=False)
 
 
@@ -73,6 +79,8 @@ async def retained_despite_loss(partition: Partition, objects: Objects, now_ms: 
     start = partition.earliest_offset
     unsent_bytes = partition.log.cleanup.unsent_bytes()
     async for entry, later_bytes in _known_entries(partition, objects, start):
+        if entry.end > partition.log.cleanup.retention_limit():
+            break
         # Without a time, only the lost object knew the age.
         age_ms = now_ms - entry.newest_ms if entry.newest_ms >= 0 else 0
         if not _has_expired(partition.log.config, age_ms=age_ms, later_bytes=later_bytes + unsent_bytes):

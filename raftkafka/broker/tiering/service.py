@@ -48,6 +48,7 @@ class Tiering:
             owner=store.owner,
             clock=services.clock,
             random=random,
+            group_holds=services.shares.holds,
             hold_ms=hold_ms_of(settings, services.clock),
         )
         self._removal = LocalRemoval(

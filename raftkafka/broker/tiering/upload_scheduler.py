@@ -21,6 +21,7 @@ from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.shares.holds import Holds
 from raftkafka.broker.tiering.head_commits import HeadCommits
 from raftkafka.broker.tiering.leader_retention import LeaderRetention
 from raftkafka.broker.tiering.repair import Repair
@@ -54,13 +55,14 @@ class LeaderWork:
         owner: Owner,
         clock: Clock,
         random: Random,
+        group_holds: Holds,
         hold_ms: int = 0,
     ) -> None:
         self._objects = objects
         self._head_commits = head_commits
         self._owner = owner
         self._clock = clock
-        self.retention = LeaderRetention(objects, clock, hold_ms=hold_ms)
+        self.retention = LeaderRetention(objects, clock, group_holds, hold_ms=hold_ms)
         self._random = random
         self._problems = node_problems()
         self._now = asyncio.get_running_loop().time

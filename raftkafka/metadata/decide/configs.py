@@ -21,6 +21,7 @@ from raftkafka.metadata.applying.configs import (
 from raftkafka.metadata.commands import AlterBrokerConfigs, AlterGroupConfigs, AlterTopicConfigs
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.decide.connection_limits import why_not_limited
+from raftkafka.metadata.decide.queues import why_not_queue
 from raftkafka.metadata.decide.schedules import why_not_kept
 from raftkafka.metadata.decide.tiered_configs import why_not_retained, why_not_tiered
 from raftkafka.metadata.group_configs import GROUP_CONFIGS, GROUPS_MAX, why_not_for_group, why_too_large
@@ -140,7 +141,7 @@ def why_not_changed(image: Image, settings: Settings, topic: Topic, changes: Map
         return why
     after = altered(topic.configs, spelled(changes))
     why = why_not_kept(topic.configs, after) or why_not_switched_off(topic.configs, after)
-    return why or why_not_tiered(image, settings, topic.name, after)
+    return why or why_not_queue(after) or why_not_tiered(image, settings, topic.name, after)
 
 
 def why_followed(topic: Topic, changes: Mapping[str, str | None]) -> str | None:

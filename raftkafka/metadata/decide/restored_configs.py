@@ -16,7 +16,7 @@ from raftkafka.metadata.decide.schedules import for_copy
 from raftkafka.metadata.decide.tiered_configs import why_not_tiered
 from raftkafka.metadata.image import ALL_BROKERS, Image
 from raftkafka.metadata.links import follows
-from raftkafka.metadata.topic_configs import spelled
+from raftkafka.metadata.topic_configs import check_level, spelled
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.takeover import CONFIG as TAKEOVER_CONFIG
 from raftkafka.model.topics import SCHEMAS_TOPIC
@@ -81,8 +81,9 @@ def configs_for(
 ) -> dict[str, str]:
     """The configs of the restored topic `name`. The operator's valid `overrides` apply to all but the registry's topic.
 
-    Raises ApiError if they conflict with the topic's tiering.
+    Raises ApiError if they conflict with the topic's tiering, or need a higher feature level.
     """
+    check_level({**saved_configs, **(overrides or {})}, image.feature_level)
     configs = _applicable(image, settings, name, saved_configs)
     if not overrides or name == SCHEMAS_TOPIC:
         return for_copy(configs, is_renamed=is_renamed)

@@ -15,6 +15,7 @@ from raftkafka.metadata.commands import CreateTopic, DeleteTopic
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.decide.available_brokers import brokers_for
 from raftkafka.metadata.decide.mirror_replicas import with_all_brokers
+from raftkafka.metadata.decide.queues import why_not_queue
 from raftkafka.metadata.decide.replica_lists import check_replicas
 from raftkafka.metadata.decide.schedules import why_not_schedule, with_defaults
 from raftkafka.metadata.decide.sized_defaults import follows_factor
@@ -160,7 +161,7 @@ class _Creation:
         self._check_room(len(partitions), len(partitions[0]))
         configs = _valid_configs(topic)
         check_level(configs, self.image.feature_level)
-        if why := why_not_schedule(self.image, topic.name, configs):
+        if why := why_not_schedule(self.image, topic.name, configs) or why_not_queue(configs):
             raise ApiError(ErrorCode.INVALID_CONFIG, why)
         if self.settings and (why := why_not_tiered(self.image, self.settings, topic.name, configs)):
             raise ApiError(ErrorCode.INVALID_CONFIG, why)

@@ -12,6 +12,7 @@ from raftkafka.broker.logs.cleaner import LogCleaner
 from raftkafka.broker.membership.file_watch import LOOK_INTERVAL_S
 from raftkafka.broker.replication.isr import IsrProposer
 from raftkafka.broker.requests.services import Services
+from raftkafka.broker.shares import backlogs, holds
 from raftkafka.broker.shares.shares import TIDY_INTERVAL_S
 from raftkafka.broker.turns import in_slices
 from raftkafka.node.parts.given import Given
@@ -45,6 +46,14 @@ def build_housekeeping(given: Given, member: Member, services: Services, isr: Is
         if services.is_current():
             await log_dirs.delete_old_segments()
             await cleaner.trim_mirrors()
+            await delete_finished_records()
+
+    async def delete_finished_records() -> None:
+        """It comes last, so that no other log waits for a group's coordinator."""
+        due = await in_slices(lambda: holds.due_on_disk(log_dirs.online_partitions(), given.clock.now_ms()))
+        if due:
+            async with services.shares.holds.lifted(due):
+                await log_dirs.delete_old_segments()
 
     async def compact() -> None:
         if services.is_current():
@@ -89,6 +98,11 @@ def build_housekeeping(given: Given, member: Member, services: Services, isr: Is
             work=services.groups.expire_offsets,
         ),
         Duty(name=TaskKind.SHARE_UPKEEP, interval_s=TIDY_INTERVAL_S, work=services.shares.tidy),
+        Duty(
+            name=TaskKind.BACKLOGS,
+            interval_s=backlogs.CHECK_INTERVAL_S,
+            work=backlogs.Backlogs(log_dirs.online_partitions, services.shares.descriptions).check,
+        ),
         Duty(
             name=TaskKind.TRANSACTION_EXPIRY,
             interval_s=settings.transactions.abort_interval_ms / 1000,

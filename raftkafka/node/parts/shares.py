@@ -10,6 +10,7 @@ from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.shares.calls import Calls
 from raftkafka.broker.shares.dead_letters import DeadLetters
 from raftkafka.broker.shares.descriptions import ShareDescriptions
+from raftkafka.broker.shares.holds import Holds
 from raftkafka.broker.shares.reminders import Reminders
 from raftkafka.broker.shares.sessions import Sessions
 from raftkafka.broker.shares.shares import Shares
@@ -58,4 +59,5 @@ def build_shares(
         descriptions=descriptions,
         groups=groups,
         reminders=Reminders(store=store, groups=groups, leaders=descriptions),
+        holds=Holds(table),
     )

@@ -98,7 +98,7 @@ class LogValues:
         GROUPS_CONFIG,
         GROUPS,
         default="",
-        meaning="share groups whose unfinished records neither retention nor compaction deletes",
+        meaning="share groups whose unfinished records retention never deletes",
         broker=None,
         mirror_inherits=False,
     )

@@ -14,6 +14,7 @@ from typing import Final
 from raftkafka.model.errors import ApiError, DiskFullError
 from raftkafka.model.ids import Offset, TimestampMs
 from raftkafka.replica.producers import ProducerTable
+from raftkafka.settings.values import INT64_MAX
 from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.cleanup import local_retention, retention
 from raftkafka.storage.cleanup.cleanable import Cleanable
@@ -28,6 +29,11 @@ from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
 
 VERIFIED_AT_ONCE: Final = 8
+
+
+def nothing_finished(group_id: str) -> int:
+    """The start offset of a share group that has not been asked."""
+    return 0
 
 
 class LogCleanup:
@@ -55,6 +61,8 @@ class LogCleanup:
         """Tells an offset that compaction must not pass, because a backup has yet to read the records there."""
         self.kept_from: Callable[[], int] = lambda: 0
         """Tells the offset of a schedule's oldest record that may still be delivered. Retention stops there (D4)."""
+        self.finished_below: Callable[[str], int] = nothing_finished
+        """Tells the durable start offset of a share group that the topic names. Retention stops there (S10)."""
         self.ask_removal: Callable[[Offset], None] = lambda start: None
         """Asks the node to look for the records below an offset in its store, and then to start the log there."""
         self.is_in_store: Callable[[], bool] = lambda: False
@@ -138,6 +146,27 @@ class LogCleanup:
         self._epoch_file.truncate_from_start(offset)
         return True
 
+    def retention_limit(self) -> int:
+        """Retention by time and size deletes no record from this offset on, in either tier."""
+        config = self._state.config
+        limit = min(map(self.finished_below, config.holding_groups), default=INT64_MAX)
+        return min(limit, self.kept_from()) if config.is_schedule else limit
+
+    def is_past_retention(self, now_ms: TimestampMs) -> bool:
+        """Whether the oldest segment would be deleted if nothing held it."""
+        return retention.is_due(self._segments, self._state.config, now_ms)
+
+    def bytes_from(self, offset: int) -> int:
+        """The size of the log from this offset on. Within a segment, all offsets count as equally large."""
+        offset = max(offset, self._state.log_start_offset)
+        size_bytes = 0
+        for each in self._segments:
+            if each.base_offset >= offset:
+                size_bytes += each.size
+            elif each.next_offset > offset:
+                size_bytes += each.size * (each.next_offset - offset) // (each.next_offset - each.base_offset)
+        return size_bytes
+
     def prepare_retention(self, *, now_ms: TimestampMs, most: int) -> None:
         """Rebuild, with pauses, the indexes and snapshots that `delete_old_segments` would have to rebuild without any.
 
@@ -174,8 +203,7 @@ class LogCleanup:
                 self._apply_local_retention(now_ms)
             count = local_retention.passed(self._segments, self._state, most=most)
         else:
-            if config.is_schedule:
-                high_watermark = Offset(min(high_watermark, max(self.kept_from(), self._state.log_start_offset)))
+            high_watermark = Offset(min(high_watermark, max(self.retention_limit(), self._state.log_start_offset)))
             count = retention.removable(
                 segments,
                 config,

@@ -45,6 +45,12 @@ def removable(
     return count
 
 
+def is_due(segments: Segments, config: LogConfig, now_ms: int) -> bool:
+    """Whether age or size lets the oldest segment go, by what is known without a read."""
+    size_bytes, oldest = segments.size_bytes, segments.first
+    return size_bytes > 0 and (_exceeds_size(config, size_bytes - oldest.size) or is_expired(oldest, config, now_ms))
+
+
 def to_verify(segments: Segments, config: LogConfig, *, now_ms: int, most: int) -> list[Segment]:
     """Those of the `most` oldest segments whose largest timestamp retention will compare with the batches."""
     return [

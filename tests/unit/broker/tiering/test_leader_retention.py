@@ -1,9 +1,10 @@
 """The leader deletes uploaded records only by a time that it can trust, and only as far as it knows their age."""
 
 import asyncio
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 
@@ -43,10 +44,10 @@ class Leader:
     def now_ms(self):
         return self.node_h * HOUR_MS
 
-    def start(self, *, node_h, store_h, hold_ms=0):
+    def start(self, *, node_h, store_h, hold_ms=0, group_holds=None):
         self.tier.restart()
         self.node_h, self.store_h, self.tier.remote, self.commits = node_h, store_h, self, []
-        return LeaderRetention(self.tier.objects, self, hold_ms=hold_ms)
+        return LeaderRetention(self.tier.objects, self, group_holds, hold_ms=hold_ms)
 
     def configure(self, **config):
         self.tier.log.reconfigure(replace(self.tier.log.config, **config))
@@ -249,3 +250,50 @@ async def test_a_lost_manifest_expires_by_age_only_if_a_local_append_bounds_that
     assert await leader.start_despite_loss(40 * HOUR_MS) == 1
     tier.log.truncation.truncate_fully_and_start_at(5)
     assert await leader.start_despite_loss(40 * HOUR_MS) == 0
+
+
+class Group:
+    """The holds of a node whose only share group has this start offset."""
+
+    def __init__(self, start):
+        self.start, self.lifts = start, 0
+
+    @asynccontextmanager
+    async def lifted(self, partitions):
+        self.lifts += 1
+        with patch.object(partitions[0].log.cleanup, "finished_below", lambda _: self.start):
+            yield
+
+
+@pytest.mark.parametrize("sent", [0, 1, 3])
+@pytest.mark.parametrize("start", [0, 1, 2, 3])
+async def test_both_tiers_keep_the_records_that_a_named_group_has_not_finished(leading, sent, start):
+    leader, group = await leading(sent), Group(start)
+    leader.configure(retention_share_groups="g")
+    assert await leader.start(node_h=5, store_h=5, group_holds=group).apply(leader.tier) is False
+    assert (leader.commits, group.lifts) == ([], 0)
+    await leader.start(node_h=40, store_h=40, group_holds=group).apply(leader.tier)
+    assert leader.commits == ([start] if start else [])
+
+
+@pytest.mark.parametrize(("start", "commits"), [(2, []), (3, [3])])
+async def test_the_records_of_a_lost_manifest_go_only_if_a_named_group_has_finished_all(leading, start, commits):
+    leader = await leading(hours=(10, 20, 30, 35))
+    leader.configure(retention_share_groups="g")
+    leader.lose(leader.tier.head.manifest)
+    with pytest.raises(BadObjectError):
+        await leader.start(node_h=40, store_h=40, group_holds=Group(start)).apply(leader.tier)
+    assert leader.commits == commits
+
+
+async def test_a_reset_during_the_downloads_keeps_the_records(leading):
+    leader, group = await leading(), Group(3)
+    leader.configure(retention_share_groups="g")
+
+    async def reset_and_read(key):
+        group.start = 0
+        return await leader.read_owner(key)
+
+    leader.tier.store.get_versioned = reset_and_read
+    await leader.start(node_h=40, store_h=40, group_holds=group).apply(leader.tier)
+    assert leader.commits == []

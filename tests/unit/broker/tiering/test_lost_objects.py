@@ -33,7 +33,7 @@ class Node:
         tier.remote.raise_start = AsyncMock(side_effect=lambda _, start: tier.raise_start(start))
         clock = SimpleNamespace(now_ms=lambda: NOW_MS)
         self.work = LeaderWork(
-            objects=tier.objects, head_commits=self, owner=AsyncMock(), clock=clock, random=Random(1)
+            objects=tier.objects, head_commits=self, owner=AsyncMock(), clock=clock, random=Random(1), group_holds=None
         )
         self.owner = AsyncMock()
         self.removal = LocalRemoval(tier.objects, owner=self.owner, save_starts=AsyncMock(), on_loss=self.work.repair)

@@ -27,6 +27,7 @@ class Uploaded:
     """It stands in for the partition, which has every offset of its head only in the store."""
 
     topic, topic_partition, leader_epoch, leader = "orders", Logs.KEY, 0, object()
+    is_leader = True
 
     def __init__(self, log) -> None:
         self.log, self.head, self.store = log, NO_HEAD, MemoryStore()

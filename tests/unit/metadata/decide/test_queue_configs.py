@@ -9,8 +9,10 @@ from random import Random
 import pytest
 
 from raftkafka.metadata.commands import AlterTopicConfigs, ChangeKafkaNodes, CreateMirroredTopic, CreateTopic, level_of
-from raftkafka.metadata.decide.configs import decide_alter_configs
+from raftkafka.metadata.decide.configs import decide_alter_configs, why_not_changed
+from raftkafka.metadata.decide.restored_configs import configs_for
 from raftkafka.metadata.decide.topics import decide_create_topics
+from raftkafka.metadata.image import Topic
 from raftkafka.metadata.topic_configs import why_invalid
 from raftkafka.model.api.configs import (
     AlterableConfig,
@@ -20,9 +22,11 @@ from raftkafka.model.api.configs import (
     ResourceType,
 )
 from raftkafka.model.api.topics import CreateTopics, NewTopic
-from raftkafka.model.errors import ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import QUEUES
 from raftkafka.model.queues import APPLICATION_CONFIG, GROUPS_CONFIG, group_item, groups_of
+from raftkafka.settings.values import LogSettings, Settings
+from raftkafka.storage.config import log_config
 
 ODD_IDS = ("mailer", "a,b", " edges ", "100%", "%2C", "line\nbreak", "wide\u3000space", "메일", "a/b+c")
 
@@ -87,3 +91,30 @@ def test_each_command_that_stores_a_config_needs_its_level(name, level):
     assert level_of(ChangeKafkaNodes(change=None, effects=(altered,))) == level
     assert level_of(CreateMirroredTopic(topic=created, mirror=None)) == max(level, level_of(CreateMirroredTopic))
     assert level_of(replace(altered, configs={name: None})) == 1
+
+
+@pytest.mark.parametrize("policy", ["compact", "compact,delete"])
+def test_a_topic_cannot_both_name_groups_and_be_compacted(cluster, policy):
+    both = {GROUPS_CONFIG: "g", "cleanup.policy": policy}
+    image = replace(cluster.image, feature_level=QUEUES)
+    (refused,) = creation(image, NewTopic(name="jobs", configs=tuple(both.items()))).respond(image).topics
+    assert (refused.error_code, "cannot be compacted" in refused.error_message) == (ErrorCode.INVALID_CONFIG, True)
+    for name, value in both.items():
+        topic = Topic(name="jobs", topic_id=bytes(16), configs={name: value}, partitions=())
+        assert why_not_changed(image, Settings(), topic, {name: value}) is None
+        assert "cannot be compacted" in why_not_changed(image, Settings(), topic, both)
+
+
+@pytest.mark.parametrize(("policy", "deletes"), [("compact", False), ("compact,delete", True)])
+def test_the_brokers_default_neither_compacts_a_queue_nor_turns_into_retention(policy, deletes):
+    config = log_config(LogSettings(cleanup_policy=policy), {GROUPS_CONFIG: "g"})
+    assert (config.compacts, config.deletes) == (False, deletes)
+
+
+def test_a_queue_is_restored_with_its_groups_or_not_at_all(cluster):
+    saved = {GROUPS_CONFIG: "g"}
+    assert (
+        configs_for(replace(cluster.image, feature_level=QUEUES), Settings(), "copy", saved, is_renamed=True) == saved
+    )
+    with pytest.raises(ApiError, match="rk cluster upgrade"):
+        configs_for(replace(cluster.image, feature_level=QUEUES - 1), Settings(), "jobs", saved)

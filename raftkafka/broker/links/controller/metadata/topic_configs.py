@@ -16,13 +16,15 @@ from raftkafka.broker.links.controller.metadata.config_translation import mirror
 from raftkafka.broker.links.controller.status.lag import Progress, partition_keys
 from raftkafka.broker.links.source_cluster import Remote, is_unsupported
 from raftkafka.broker.turns import in_slices
-from raftkafka.metadata.commands import AlterTopicConfigs
+from raftkafka.metadata.commands import AlterTopicConfigs, level_of_config
 from raftkafka.metadata.decide import links as decide
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.metadata.links import follows
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import SUPPORTED, needs_level
 from raftkafka.model.ids import NO_TOPIC_ID
+from raftkafka.model.queues import GROUPS_CONFIG, QUEUE_CONFIGS
 from raftkafka.model.slices import sliced
 from raftkafka.ports.source import SourceCluster, SourceConfig
 from raftkafka.settings.topics import TOPIC_CONFIGS
@@ -57,10 +59,12 @@ def holds_up_mirror(error: ApiError) -> bool:
     return error.code.retriable or error.code.name.endswith(("AUTHORIZATION_FAILED", "AUTHENTICATION_FAILED"))
 
 
-def translated(told: Told, settings: LogSettings, held: Mapping[str, str], *, is_new: bool) -> Translation:
+def translated(
+    told: Told, settings: LogSettings, held: Mapping[str, str], *, is_new: bool, level: int = SUPPORTED.highest
+) -> Translation:
     """The configs that a mirror should have.
 
-    `held` are the configs of the topic here, and `is_new` is true if it becomes a mirror.
+    `held` are the configs of the topic here, and `is_new` is true if it becomes a mirror. `level` is this cluster's.
 
     Raises:
         ApiError: `told` is a failure that waiting or an ACL can end.
@@ -87,8 +91,11 @@ def translated(told: Told, settings: LogSettings, held: Mapping[str, str], *, is
     if is_new:
         result.configs.update({name: KEEPS_ALL[name] for name in untold})
     if untold or not is_new:
-        result.configs.update({name: value for name, value in held.items() if follows(name) and name not in theirs})
+        # A source that tells its configs leaves out those of a queue only if the topic does not have them.
+        told_names = theirs.keys() | (() if untold else QUEUE_CONFIGS)
+        result.configs.update({name: value for name, value in held.items() if follows(name) and name not in told_names})
     result.configs.update(configs)
+    _fit_to_level(result, level)
 
     untold_for_writers = [each for each in _FOR_WRITERS if each not in theirs]
     if untold:
@@ -98,6 +105,16 @@ def translated(told: Told, settings: LogSettings, held: Mapping[str, str], *, is
             f"the source does not tell {' and '.join(untold_for_writers)}, so the values here may differ"
         )
     return result
+
+
+def _fit_to_level(translation: Translation, level: int) -> None:
+    """Leave out the configs that this cluster cannot store yet. Without its groups, a queue must keep everything."""
+    for name in list(translation.configs):
+        if (needed := level_of_config(name)) > level:
+            del translation.configs[name]
+            translation.problems.append(needs_level(f"the source's config {name}", needed, level))
+            if name == GROUPS_CONFIG:
+                translation.configs.update(KEEPS_ALL)
 
 
 def _untold(told: Told, names: Collection[str], configs: Mapping[str, str]) -> str:
@@ -162,7 +179,7 @@ class TopicConfigs:
         """As `translated`, with the configs of tiered storage."""
         context = self._context
         others = {key: value for key, value in held.items() if key not in tiering.DEFAULTS}
-        result = translated(told, context.live.log, others, is_new=is_new)
+        result = translated(told, context.live.log, others, is_new=is_new, level=context.store.image.feature_level)
         theirs = {} if isinstance(told, ApiError) else told
         of_tiering, why = tiering.tiering_of(context, name, theirs, held, result.configs)
         result.configs.update(of_tiering)

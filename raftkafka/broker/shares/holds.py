@@ -1,0 +1,112 @@
+"""Tells the retention of a leader's logs how far the share groups of `retention.share.groups` have come.
+
+Layer 3. Such a log keeps all its records, except while this module lifts the hold. Followers never lift it, and take
+their leader's log start. Invariant (S10): the hold is lifted only up to a start offset that the group's coordinator has
+just committed, and only while the claim of that write lasts.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import AsyncIterator, Iterable, Sequence
+from contextlib import asynccontextmanager, suppress
+from functools import partial
+from typing import Final
+
+from raftkafka.broker.jobs import runner
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.shares.share_partition import SharePartition
+from raftkafka.broker.shares.syncing import NOT_STORED, synced
+from raftkafka.broker.shares.table import ShareTable
+from raftkafka.broker.turns import in_slices
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import GroupId, TimestampMs
+from raftkafka.model.listing import some
+from raftkafka.model.slices import sliced
+from raftkafka.storage.cleanup.log_cleanup import nothing_finished
+
+_log = logging.getLogger("raftkafka.shares")
+
+TIMEOUT_S: Final = 10.0
+"""For loading the states, and again for storing them."""
+GROUPS_LOGGED: Final = 5
+
+_Starts = dict[SharePartition, int]
+
+
+def waits_for_groups(partition: Partition) -> bool:
+    """Whether this replica's retention asks groups."""
+    return bool(partition.log.config.holding_groups) and partition.is_leader
+
+
+def due_on_disk(partitions: Iterable[Partition], now_ms: TimestampMs) -> list[Partition]:
+    """The logs without tiering in which only groups keep retention from deleting records. May pause."""
+    return [
+        each
+        for each in sliced(partitions)
+        if waits_for_groups(each) and not each.log.config.is_tiered and each.log.cleanup.is_past_retention(now_ms)
+    ]
+
+
+class Holds:
+    """The holds of share groups on the partitions that this node leads."""
+
+    def __init__(self, table: ShareTable) -> None:
+        self._table = table
+
+    @asynccontextmanager
+    async def lifted(self, partitions: Sequence[Partition]) -> AsyncIterator[None]:
+        """Within the block, retention may delete the finished records of these partitions.
+
+        It costs a write for each group and partition, so the caller names only those with something to delete.
+        """
+        shares = await in_slices(self._opened, partitions)
+        await _confirmed([each for each in shares if not each.stored.is_loaded])
+        starts = await in_slices(_starts_to_store, shares)
+        confirmed = {share: starts[share] for share in await _confirmed(starts)}
+
+        def finished_below(partition: Partition, group_id: str) -> int:
+            # A reset closes the share-partition, so its start offset stops counting at once.
+            share = self._table.find(GroupId(group_id), partition)
+            return 0 if share is None else confirmed.get(share, 0)
+
+        try:
+            for partition in partitions:
+                partition.log.cleanup.finished_below = partial(finished_below, partition)
+            yield
+        finally:
+            for partition in partitions:
+                partition.log.cleanup.finished_below = nothing_finished
+
+    def _opened(self, partitions: Sequence[Partition]) -> list[SharePartition]:
+        """May pause."""
+        shares = []
+        for partition in sliced(partitions):
+            with suppress(ApiError):  # this node no longer leads it
+                groups = sliced(partition.log.config.holding_groups)
+                shares += [self._table.open(GroupId(each), partition.topic_partition) for each in groups]
+        return shares
+
+
+def _starts_to_store(shares: Iterable[SharePartition]) -> _Starts:
+    """The start offsets in memory. They only rise, so the next write of each state covers them. May pause."""
+    starts = {}
+    for share in sliced(shares):
+        if (deliveries := share.ready()) is None:
+            continue
+        starts[share] = deliveries.start_offset
+        # With a leader's epoch, a reset beyond the log's end would look like lost records to the next leader.
+        if deliveries.next_offset <= share.partition.log.log_end_offset:
+            share.stored.demand_write()
+    return starts
+
+
+async def _confirmed(shares: Iterable[SharePartition]) -> list[SharePartition]:
+    """Those whose exchange with the coordinator succeeds in time."""
+    outcomes = await synced(shares, TIMEOUT_S)
+    runner.progressed()
+    if silent := sorted({share.group_id for share, code in outcomes.items() if code is NOT_STORED}):
+        _log.warning(
+            "retention waits for share groups whose coordinator does not respond: %s", some(silent, GROUPS_LOGGED)
+        )
+    return [share for share, code in outcomes.items() if code is ErrorCode.NONE]
