@@ -31,7 +31,11 @@ DRIFTED: Final = 3
 @click.option("--allow-deletion", is_flag=True, help="Delete unlisted users, ACLs, quotas and group configs.")
 @click.option("--allow-topic-deletion", is_flag=True, help="Delete unlisted topics with all their records.")
 @click.option("--allow-removed-denials", is_flag=True, help="Remove ACLs although a user may gain access.")
-@click.option("--allow-shorter-retention", is_flag=True, help="Change configs so that records are deleted sooner.")
+@click.option(
+    "--allow-shorter-retention",
+    is_flag=True,
+    help="Change configs so that records are deleted sooner, or get no dead letters.",
+)
 @click.option(
     "--allow-lockout", is_flag=True, help="Continue although you may lose your own login, permissions or connection."
 )

@@ -14,6 +14,7 @@ from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ConfigSource, ResourceType
 from raftkafka.model.errors import ApiError, RaftKafkaError
+from raftkafka.model.queues import GROUPS_CONFIG, group_item, groups_in, groups_of
 from raftkafka.settings.topics import TOPIC_CONFIGS
 from raftkafka.settings.topics.retention import BrokerConfigs, why_shorter
 
@@ -76,11 +77,14 @@ def _values(before: Mapping[str, str], changes: Sequence[AlterableConfig], keys:
     """The new values by topic config. Taking a policy from the list deletes nothing more."""
     values = {}
     for each in changes:
-        name, value = keys[each.name], (each.value or "").lower()
+        name = keys[each.name]
+        value = (each.value or "") if name == GROUPS_CONFIG else (each.value or "").lower()
         if each.operation == AlterOperation.SET:
             values[name] = value
         elif each.operation == AlterOperation.APPEND:
             values[name] = ",".join(filter(None, [before.get(name), value]))
+        elif each.operation == AlterOperation.SUBTRACT and name == GROUPS_CONFIG:
+            values[name] = ",".join([group_item(it) for it in groups_of(before) if it not in groups_in(value)])
     return values
 
 

@@ -10,6 +10,7 @@ import math
 from collections.abc import Mapping
 from typing import Final
 
+from raftkafka.model.queues import GROUPS_CONFIG, groups_of
 from raftkafka.model.tiers import TIERED_CONFIG
 from raftkafka.settings.topics import TOPIC_CONFIGS
 
@@ -34,6 +35,9 @@ def why_shorter(before: Mapping[str, str], after: Mapping[str, str], brokers: Br
     for key in sorted([key for key in {*before, *after} if before.get(key) != after.get(key)]):
         if key == TIERED_CONFIG and before.get(key) == "true":
             reasons.append("the records in the object store are deleted")
+        elif key == GROUPS_CONFIG:
+            if dropped := [each for each in groups_of(before) if each not in groups_of(after)]:
+                reasons.append(f"retention no longer keeps the unfinished records of {', '.join(dropped)}")
         elif key == _POLICY or key in _LIMITS:
             found = [_why_on(node_id, defaults, key, before, after) for node_id, defaults in brokers.items()]
             reasons += [each for each in found if each][:1]

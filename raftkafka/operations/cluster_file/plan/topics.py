@@ -19,6 +19,7 @@ from raftkafka.model.schedules import TARGET_CONFIG, owner_of, target_of
 from raftkafka.model.topics import SCHEMAS_TOPIC
 from raftkafka.operations.cluster_file.contents import Group, Topic
 from raftkafka.operations.cluster_file.plan.changes import Change, Guard, Plan, Step, details_of, differing
+from raftkafka.operations.cluster_file.plan.workers import is_made_by_workers, set_by_workers, why_letters_go
 from raftkafka.operations.cluster_file.state import State
 from raftkafka.settings.topics.retention import BrokerConfigs, why_shorter
 from raftkafka.terminal.output import counted
@@ -41,7 +42,7 @@ def plan_topics(plan: Plan, wanted: Mapping[str, Topic], state: State, brokers: 
             # Its creation has added the limits of its target, which a second run must not remove.
             inherited = {key: value for key, value in existing[name].configs.items() if key in INHERITED}
             topic = replace(topic, configs={**inherited, **topic.configs})
-        topic = replace(topic, configs=plan.resulting(existing[name].configs, topic.configs))
+        topic = replace(topic, configs=_resulting(plan, existing[name].configs, topic.configs))
         _check_shape(plan, name, existing[name], topic)
         changes = _alterations(name, existing[name], topic, brokers)
         if changes and name in state.held:
@@ -52,6 +53,8 @@ def plan_topics(plan: Plan, wanted: Mapping[str, Topic], state: State, brokers: 
     for name in sorted(plan.unlisted("topics", existing, wanted)):
         if name != owner_of(name) and owner_of(name) in wanted:
             continue  # The first delayed record creates a topic's schedule, so a file need not list it.
+        if is_made_by_workers(name):
+            continue
         if why := state.held.get(name) or ("it holds schemas" if name == SCHEMAS_TOPIC else None):
             plan.notes.append(f"topic {name} is not in the file, and stays because {why}")
         else:
@@ -59,6 +62,11 @@ def plan_topics(plan: Plan, wanted: Mapping[str, Topic], state: State, brokers: 
             plan.add_deletion(Change(step=Step.DELETE_TOPICS, row=name, text=f"- topic {name}", needs=needs))
     added = sum([each.size for each in plan.changes if each.step in (Step.CREATE_TOPICS, Step.GROW_TOPICS)])
     plan.check_limit(added + sum([each.partitions or 0 for each in existing.values()]), PARTITIONS_MAX, "partitions")
+
+
+def _resulting(plan: Plan, present: Mapping[str, str], listed: Mapping[str, str]) -> Mapping[str, str]:
+    """The configs of a listed topic or group after the run."""
+    return plan.resulting(present, {**set_by_workers(present), **listed})
 
 
 def _creation(name: str, topic: Topic) -> Change:
@@ -104,7 +112,8 @@ def _alterations(name: str, old: Topic, new: Topic, brokers: BrokerConfigs) -> l
     if keys := differing(old.configs, new.configs):
         line = new.lines.get(keys[0], new.line) if len(keys) == 1 else new.line
         change = _config_change(ConfigResource(ResourceType.TOPIC, name), old.configs, new.configs, line)
-        why = why_shorter(old.configs, new.configs, brokers)
+        reasons = why_shorter(old.configs, new.configs, brokers), why_letters_go(old.configs, new.configs)
+        why = "; ".join(filter(None, reasons))
         changes.append(replace(change, needs={Guard.SHORTER_RETENTION: why}) if why else change)
     return changes
 
@@ -112,14 +121,19 @@ def _alterations(name: str, old: Topic, new: Topic, brokers: BrokerConfigs) -> l
 def plan_groups(plan: Plan, wanted: Mapping[str, Group], existing: Mapping[str, Group]) -> None:
     for name, group in wanted.items():
         before = existing[name].configs if name in existing else {}
-        after = plan.resulting(before, group.configs)
+        after = _resulting(plan, before, group.configs)
         plan.notes += remarks(ResourceType.GROUP, group.configs)
         if differing(before, after):
             change = _config_change(ConfigResource(ResourceType.GROUP, name), before, after, group.line)
-            needs = {} if after else {Guard.DELETION: "the file lists no config of the group"}
+            needs = {} if group.configs else {Guard.DELETION: "the file lists no config of the group"}
+            if why := why_letters_go(before, after):
+                needs[Guard.SHORTER_RETENTION] = why
             plan.changes.append(replace(change, needs=needs))
     for name in sorted(plan.unlisted("groups", existing, wanted)):
-        change = _config_change(ConfigResource(ResourceType.GROUP, name), existing[name].configs, {}, 0)
+        before = existing[name].configs
+        if (after := set_by_workers(before)) == before:
+            continue
+        change = _config_change(ConfigResource(ResourceType.GROUP, name), before, after, 0)
         needs = {Guard.DELETION: "the file does not list the group"}
         plan.add_deletion(replace(change, text=f"- configs of group {name}", needs=needs))
     plan.check_limit(len({*existing, *[name for name in wanted if wanted[name].configs]}), GROUPS_MAX, "group configs")

@@ -97,10 +97,10 @@ def test_the_default_of_every_broker_counts():
     ("before", "after", "guard"),
     [
         ("topics: {t: {}}", "topics: {}", Guard.TOPIC_DELETION),
-        ("groups: {g: {configs: {share.retry.backoff.ms: 1}}}", "groups: {}", Guard.DELETION),
+        ("groups: {g: {configs: {share.record.lock.duration.ms: 20000}}}", "groups: {}", Guard.DELETION),
         (f"users: {{u: {BOTH}}}", "users: {}", Guard.DELETION),
         ("quotas: [{user: u, request_percentage: 1}]", "quotas: []", Guard.DELETION),
-        ("groups: {g: {configs: {share.retry.backoff.ms: 1}}}", "groups: {g: {}}", Guard.DELETION),
+        ("groups: {g: {configs: {share.record.lock.duration.ms: 20000}}}", "groups: {g: {}}", Guard.DELETION),
         (f"users: {{u: {BOTH}}}", "users: {u: {mechanisms: {SCRAM-SHA-512: 4096}}}", Guard.DELETION),
         (
             "quotas: [{user: u, request_percentage: 1, consumer_byte_rate: 2}]",

@@ -70,7 +70,7 @@ def mistakes(text):
     [
         ("topics: {shop.t: {}}", "shop"),
         ("topics: {shopping: {}}", "rest"),
-        ("groups: {shop.g: {configs: {share.retry.backoff.ms: 1}}}", "shop"),
+        ("groups: {shop.g: {configs: {share.record.lock.duration.ms: 20000}}}", "shop"),
         (f"users: {{kafka-app: {USER}}}", "kafka"),
         (acl("topic: shop.t"), "shop"),
         (acl("topic: shop.t", "*"), "shop"),
