@@ -13,6 +13,7 @@ from tests.simulation.jobs import mutations as jobs
 from tests.simulation.journal import mutations as journal
 from tests.simulation.links import mutations as links
 from tests.simulation.pipelines import mutations as pipelines
+from tests.simulation.queues import mutations as queues
 from tests.simulation.schedules import mutations as schedules
 from tests.simulation.shares import mutations as shares
 from tests.simulation.standby import mutations as standby
@@ -28,6 +29,7 @@ HUNTS = {
     "pipelines": pipelines.HUNTS,
     "groups": groups.HUNTS,
     "shares": shares.HUNTS,
+    "queues": queues.HUNTS,
     "jobs": jobs.HUNTS,
     "links": links.HUNTS,
     "standby": standby.HUNTS,

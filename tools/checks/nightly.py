@@ -20,6 +20,7 @@ SEEDS = {
     "containment": "--seeds 100",
     "groups": "--seeds 100",
     "shares": "--seeds 100 --seconds 5",
+    "queues": "--seeds 100",
     "jobs": "--seeds 300",
     "links": "--seeds 50",
     "standby": "--seeds 200",
