@@ -20,10 +20,9 @@ from raftkafka.broker.shares.syncing import NOT_STORED, synced
 from raftkafka.broker.shares.table import ShareTable
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import GroupId, TimestampMs
+from raftkafka.model.ids import GroupId, TimestampMs, TopicIdPartition
 from raftkafka.model.listing import some
 from raftkafka.model.slices import sliced
-from raftkafka.storage.cleanup.log_cleanup import nothing_finished
 
 _log = logging.getLogger("raftkafka.shares")
 
@@ -32,6 +31,8 @@ TIMEOUT_S: Final = 10.0
 GROUPS_LOGGED: Final = 5
 
 _Starts = dict[SharePartition, int]
+_Lifts = dict[tuple[TopicIdPartition, str], tuple[SharePartition, int]]
+"""By partition and group, the share-partition whose write is committed, and the start offset in that write."""
 
 
 def waits_for_groups(partition: Partition) -> bool:
@@ -63,20 +64,12 @@ class Holds:
         shares = await in_slices(self._opened, partitions)
         await _confirmed([each for each in shares if not each.stored.is_loaded])
         starts = await in_slices(_starts_to_store, shares)
-        confirmed = {share: starts[share] for share in await _confirmed(starts)}
-
-        def finished_below(partition: Partition, group_id: str) -> int:
-            # A reset closes the share-partition, so its start offset stops counting at once.
-            share = self._table.find(GroupId(group_id), partition)
-            return 0 if share is None else confirmed.get(share, 0)
-
+        lifts: _Lifts = {}
         try:
-            for partition in partitions:
-                partition.log.cleanup.finished_below = partial(finished_below, partition)
+            await in_slices(_lift, await _confirmed(starts), starts, lifts)
             yield
         finally:
-            for partition in partitions:
-                partition.log.cleanup.finished_below = nothing_finished
+            lifts.clear()
 
     def _opened(self, partitions: Sequence[Partition]) -> list[SharePartition]:
         """May pause."""
@@ -110,3 +103,17 @@ async def _confirmed(shares: Iterable[SharePartition]) -> list[SharePartition]:
             "retention waits for share groups whose coordinator does not respond: %s", some(silent, GROUPS_LOGGED)
         )
     return [share for share, code in outcomes.items() if code is ErrorCode.NONE]
+
+
+def _lift(confirmed: Iterable[SharePartition], starts: _Starts, lifts: _Lifts) -> None:
+    """Let the logs see these start offsets for as long as `lifts` has them. May pause."""
+    for share in sliced(confirmed):
+        key = share.partition.topic_partition
+        lifts[key, share.group_id] = share, starts[share]
+        share.partition.log.cleanup.finished_below = partial(_finished_below, lifts, key)
+
+
+def _finished_below(lifts: _Lifts, key: TopicIdPartition, group_id: str) -> int:
+    """A reset or a new leader closes the share-partition, so its start offset stops counting at once."""
+    share, start = lifts.get((key, group_id), (None, 0))
+    return start if share is not None and share.stored.is_open() else 0

@@ -31,11 +31,6 @@ from raftkafka.storage.segment.segments import Segments
 VERIFIED_AT_ONCE: Final = 8
 
 
-def nothing_finished(group_id: str) -> int:
-    """The start offset of a share group that has not been asked."""
-    return 0
-
-
 class LogCleanup:
     """The retention and the compaction of one log."""
 
@@ -61,7 +56,7 @@ class LogCleanup:
         """Tells an offset that compaction must not pass, because a backup has yet to read the records there."""
         self.kept_from: Callable[[], int] = lambda: 0
         """Tells the offset of a schedule's oldest record that may still be delivered. Retention stops there (D4)."""
-        self.finished_below: Callable[[str], int] = nothing_finished
+        self.finished_below: Callable[[str], int] = lambda group_id: 0
         """Tells the durable start offset of a share group that the topic names. Retention stops there (S10)."""
         self.ask_removal: Callable[[Offset], None] = lambda start: None
         """Asks the node to look for the records below an offset in its store, and then to start the log there."""

@@ -22,16 +22,14 @@ ACCEPT, REJECT = AcknowledgeType.ACCEPT, AcknowledgeType.REJECT
 class HeldQueue(SharedQueue):
     """It stands in for the table too. The group `g` is the only one that the coordinator knows."""
 
-    def find(self, group_id, partition):
-        return self.share if group_id == "g" and self.share.stored.is_open() else None
-
     def open(self, group_id, key):
-        share = self.find(group_id, self.replica) or SharePartition(group_id, self.replica, self.context)
-        if group_id == "g":
-            self.share = share
-        else:
-            share.stored.close(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-        return share
+        if group_id != "g":
+            unknown = SharePartition(group_id, self.replica, self.context)
+            unknown.stored.close(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+            return unknown
+        if not self.share.stored.is_open():
+            self.share = SharePartition(group_id, self.replica, self.context)
+        return self.share
 
     def set_start(self, offset, leader_epoch=-1):
         self.coordinator.states.reset(*self.key, snapshot.encode(offset, (), leader_epoch))
@@ -125,6 +123,14 @@ async def test_a_reset_that_the_leader_has_missed_or_hears_of_meanwhile_holds():
     await queue.open("g", queue.key).stored.synced()
     queue.set_start(1)
     assert [await queue.retain(), await queue.retain()] == [0, 1]
+
+
+async def test_a_leader_that_is_deposed_meanwhile_deletes_nothing():
+    queue = await held()
+    queue.set_start(3)
+    async with Holds(queue).lifted([queue.replica]):
+        queue.replica.become(leader=2, leader_epoch=1)
+        assert queue.delete() == 0
 
 
 async def test_the_hold_returns_after_the_block():
