@@ -31,6 +31,7 @@ FILLS: Final = (
     "tiers",
     "backup",
     "schedules",
+    "queues",
 )
 
 

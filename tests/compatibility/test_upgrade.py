@@ -1,4 +1,4 @@
-"""A rolling upgrade from the previous release, a downgrade, and a second upgrade, while clients of both versions run."""
+"""A rolling upgrade from the previous release, a downgrade, a second upgrade and its finalizing, while clients of both versions run."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.client import Admin
+from raftkafka.client import Admin, AlterableConfig, ConfigResource, ResourceType
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.features import METADATA_VERSION, SUPPORTED
+from raftkafka.model.queues import GROUPS_CONFIG
 from raftkafka.storage.journal.layout import JOURNAL_FILE
 from tests.compatibility.mixed_cluster import administer, mixed_cluster, restart, with_file
 from tests.compatibility.traffic import PARTITIONS
@@ -73,6 +76,23 @@ class Traffic:
             assert await self._process.wait() == 0, "the clients failed; their traceback is in the captured output"
 
 
+async def cannot_finalize(cluster: Cluster) -> None:
+    async with Admin(cluster.bootstrap) as admin:
+        with pytest.raises(ApiError) as refused:
+            await admin.update_features({METADATA_VERSION: SUPPORTED.highest})
+    assert refused.value.code is ErrorCode.FEATURE_UPDATE_FAILED
+
+
+async def finalize(cluster: Cluster, topic: str) -> None:
+    """Only the new level lets a topic of the previous release name a share group."""
+    change = {ConfigResource(ResourceType.TOPIC, topic): [AlterableConfig(name=GROUPS_CONFIG, value="workers")]}
+    async with Admin(cluster.bootstrap) as admin:
+        with pytest.raises(ApiError, match="rk cluster upgrade"):
+            await admin.alter_configs(change)
+        assert await admin.update_features({METADATA_VERSION: SUPPORTED.highest}) == SUPPORTED.highest
+        await admin.alter_configs(change)
+
+
 def test_a_missing_commit_is_an_error_that_names_the_remedy() -> None:
     with pytest.raises(HistoryMissingError, match="git fetch --unshallow"):
         release("0" * 40)
@@ -104,6 +124,10 @@ async def test_nodes_are_upgraded_and_downgraded_one_by_one_under_load(
             await asyncio.gather(first.more(), second.more())
             await restart(mixed, node_id, old=back)
             await administer(mixed, step)
+            if mixed.old:
+                await cannot_finalize(mixed)
+        await asyncio.gather(first.more(), second.more())
+        await finalize(mixed, old)
         await asyncio.gather(first.more(), second.more())
         await asyncio.gather(first.end(), second.end())
 

@@ -102,7 +102,7 @@ PARTS = with_pytest(
             f"{_COORDINATORS} schedule broker/logs broker/schedules",
         ),
         _frozen("frozen-stores", "backup tiers", f"{_STORES} broker/tiering broker/backup"),
-        _frozen("frozen-shares", "share_*", "share broker/shares"),
+        _frozen("frozen-shares", "queues share_*", "share broker/shares"),
         Part(
             "migration",
             tests="compatibility/test_migration*.py",

@@ -19,6 +19,7 @@ from raftkafka.metadata.commands import AddAcl, RemoveAcl
 from raftkafka.model.api.cluster import DescribeQuorum, DescribeQuorumResponse, TopicMetadata
 from raftkafka.model.api.consumer_groups import ConsumerGroupDescribe, ConsumerGroupHeartbeat
 from raftkafka.model.errors import ApiError, ErrorCode, InvariantViolationError
+from raftkafka.model.features import SUPPORTED
 from raftkafka.model.rights import AclOperation as Op
 from raftkafka.model.rights import AclResourceType as Kind
 from raftkafka.model.users import user_spelled
@@ -190,7 +191,11 @@ def test_authorized_operations_are_kafkas_bits_and_those_of_the_cluster_need_des
 async def test_a_kafka_client_resolves_names_and_addresses_as_the_store_does(world):
     world.start_brokers(1)
     topic_id, names = world.create(FIRST, 1).topic_id, CallerNames(world.store, None, ANN)
-    assert (names.topic_id(FIRST), names.topic_name(topic_id), names.feature_level) == (topic_id, FIRST, 17)
+    assert (names.topic_id(FIRST), names.topic_name(topic_id), names.feature_level) == (
+        topic_id,
+        FIRST,
+        SUPPORTED.highest,
+    )
     assert names.address(1, "PLAINTEXT") == ("127.0.0.1", 9_001, "rack1")
 
 
