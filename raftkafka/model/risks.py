@@ -172,7 +172,7 @@ _REMEDIES: Final = {
     Action.CHECK_REPLICAS: "Ask `rk why partition TOPIC-N`, and follow the runbook under-replicated.",
     Action.CHECK_TRANSACTIONS: "Run `rk transaction list`, and follow the runbook hanging-transaction.",
     Action.CHECK_DEAD_LETTERS: "Follow the runbook dead-letters-blocked.",
-    Action.REDUCE_BACKLOG: "Start workers, redrive dead letters or add disk space: follow the runbook backlog-fills-disk.",
+    Action.REDUCE_BACKLOG: "Start workers, redrive dead letters or add disk space: follow the runbook disk-filling.",
     Action.CHECK_SCHEDULES: "Run `rk schedule list`, and follow the runbook delivery-late.",
     Action.CHECK_LINK: "Run `rk link status`, and follow the runbook link-lagging.",
     Action.CHECK_RESTORE: "Run `rk backup status`, and follow the runbook backup-and-restore.",

@@ -211,8 +211,7 @@ export default {
   "remedy.check_replicas": "Ask `rk why partition TOPIC-N`, and follow the runbook [under-replicated].",
   "remedy.check_transactions": "Run `rk transaction list`, and follow the runbook [hanging-transaction].",
   "remedy.check_dead_letters": "Follow the runbook [dead-letters-blocked].",
-  "remedy.reduce_backlog":
-    "Start workers, redrive dead letters or add disk space: follow the runbook [backlog-fills-disk].",
+  "remedy.reduce_backlog": "Start workers, redrive dead letters or add disk space: follow the runbook [disk-filling].",
   "remedy.check_schedules": "Run `rk schedule list`, and follow the runbook [delivery-late].",
   "remedy.check_link": "Run `rk link status`, and follow the runbook [link-lagging].",
   "remedy.check_restore": "Run `rk backup status`, and follow the runbook [backup-and-restore].",

@@ -211,8 +211,7 @@ export default {
   "remedy.check_replicas": "`rk why partition TOPIC-N`으로 원인을 확인하고 런북 [under-replicated]를 따르세요.",
   "remedy.check_transactions": "`rk transaction list`를 실행하고 런북 [hanging-transaction]을 따르세요.",
   "remedy.check_dead_letters": "런북 [dead-letters-blocked]를 따르세요.",
-  "remedy.reduce_backlog":
-    "워커를 시작하거나 데드 레터를 다시 보내거나 디스크 공간을 늘리세요. 런북 [backlog-fills-disk]를 따르세요.",
+  "remedy.reduce_backlog": "워커 시작, 데드 레터 재전송, 디스크 증설 중에서 고르세요. 런북 [disk-filling]을 따르세요.",
   "remedy.check_schedules": "`rk schedule list`를 실행하고 런북 [delivery-late]를 따르세요.",
   "remedy.check_link": "`rk link status`를 실행하고 런북 [link-lagging]을 따르세요.",
   "remedy.check_restore": "`rk backup status`를 실행하고 런북 [backup-and-restore]를 따르세요.",
