@@ -8,10 +8,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from raftkafka.model.topics import RETRY_PREFIX
+
 TARGET_CONFIG: Final = "schedule.target.topic"
 """The topic config that makes a topic a schedule."""
 PREFIX: Final = "__schedule."
 """A topic that is created with this prefix is the schedule of the topic that the rest of its name names."""
+HIDDEN_PREFIXES: Final = (PREFIX, RETRY_PREFIX)
+"""Begin the names of the topics that `is_hidden` concerns."""
 DUE_HEADER: Final = "deliver-at-ms"
 """The record header with the due time: milliseconds since the epoch, UTC, as decimal text."""
 
@@ -36,6 +40,10 @@ def target_of(configs: Mapping[str, str]) -> str:
     return configs.get(TARGET_CONFIG, "")
 
 
-def is_default_schedule(name: str, configs: Mapping[str, str]) -> bool:
-    """The name is not enough: an earlier release may have created an ordinary topic with the prefix."""
-    return name.startswith(PREFIX) and bool(target_of(configs))
+def is_hidden(name: str, configs: Mapping[str, str]) -> bool:
+    """Whether patterns and lists skip this topic, although clients may write to it and read it by its name.
+
+    A subscriber would get the records of a schedule before they are due, or the retries of another group. For a schedule
+    the name is not enough: an earlier release may have created an ordinary topic with the prefix.
+    """
+    return name.startswith(RETRY_PREFIX) or (name.startswith(PREFIX) and bool(target_of(configs)))

@@ -13,7 +13,7 @@ from raftkafka.group.consumer.partitions import TopicShape
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.ids import TopicId
-from raftkafka.model.schedules import is_default_schedule
+from raftkafka.model.schedules import is_hidden
 from raftkafka.model.slices import pause
 
 CACHE_BYTES_MAX: Final = 128 * 1024 * 1024
@@ -136,8 +136,7 @@ class TopicCatalog:
 
         def matches(name: str) -> bool:
             topic = self.image.topic_by_name(name)
-            # A member would get the records of a schedule before they are due.
-            if topic is None or is_default_schedule(name, topic.configs):
+            if topic is None or is_hidden(name, topic.configs):
                 return False
             return fullmatch(name.encode()) is not None
 

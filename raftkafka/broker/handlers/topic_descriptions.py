@@ -8,6 +8,7 @@ always reflects a single image.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -16,7 +17,7 @@ from raftkafka.model.api.cluster import PartitionMetadata, TopicMetadata
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, NodeId, TopicId
-from raftkafka.model.schedules import is_default_schedule
+from raftkafka.model.schedules import is_hidden
 from raftkafka.model.shared import Memo, Shared, map_once
 from raftkafka.model.topics import INTERNAL_TOPICS
 
@@ -51,14 +52,22 @@ class TopicDescriptions:
         self._listing: _Listing | None = None
 
     def of_all(self, image: Image) -> Shared[TopicMetadata]:
-        """All topics, sorted by name."""
+        """All topics, sorted by name.
+
+        A hidden topic is marked as internal only here, where clients match their patterns. kafka-python refuses to write
+        to a topic that has the mark when it asks for it by name.
+        """
         listing, online = self._listing, online_in(image)
         if listing is None or listing.topics is not image.topics or listing.online != online:
             listing = _Listing(topics=image.topics, online=online, names=sorted(image.topic_ids), memo={})
             self._listing = listing
-        return map_once(
-            listing.memo, _KEY, listing.names, lambda name: self.of(image.topics[image.topic_ids[name]], online), Shared
-        )
+
+        def listed(name: str) -> TopicMetadata:
+            topic = image.topics[image.topic_ids[name]]
+            described = self.of(topic, online)
+            return replace(described, is_internal=True) if is_hidden(name, topic.configs) else described
+
+        return map_once(listing.memo, _KEY, listing.names, listed, Shared)
 
     def of(self, topic: Topic, online: frozenset[NodeId]) -> TopicMetadata:
         """`online` are the unfenced brokers of the topic's image."""
@@ -89,7 +98,7 @@ def _topic(topic: Topic, partitions: list[PartitionMetadata]) -> TopicMetadata:
     return TopicMetadata(
         name=topic.name,
         topic_id=topic.topic_id,
-        is_internal=topic.name in INTERNAL_TOPICS or is_default_schedule(topic.name, topic.configs),
+        is_internal=topic.name in INTERNAL_TOPICS,
         partitions=Shared(partitions),
     )
 

@@ -19,6 +19,7 @@ from raftkafka.model.backup import RESTORE_MARK
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE
 from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.model.schedules import HIDDEN_PREFIXES
 
 PAGE_MAX: Final = 1_000
 
@@ -175,7 +176,7 @@ async def get_topic(call: Call[NoQuery, None]) -> TopicDescription:
     return TopicDescription(
         name=topic.name,
         id=topic.topic_id.hex(),
-        internal=topic.is_internal,
+        internal=topic.is_internal or topic.name.startswith(HIDDEN_PREFIXES),
         read_only=link is not None,
         restoring=link == RESTORE_MARK,
         link=link if link != RESTORE_MARK and view.offers(AclOperation.DESCRIBE, AclResourceType.CLUSTER) else None,

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
+from contextlib import closing
 
 import pytest
+from kafka import KafkaProducer
 
-from raftkafka.client import Admin, Producer, TopicPartition
+from raftkafka.client import Admin, NewTopic, Producer, TopicPartition
 from raftkafka.model.api.partitions import NewPartitions
 from raftkafka.model.risks import Action
 from raftkafka.model.schedules import TARGET_CONFIG, schedule_of
@@ -35,6 +38,8 @@ async def error_of(line, cluster):
 
 async def test_a_default_schedule_is_internal_and_grows_with_its_target(cluster):
     await schedule(cluster, (b"day", DAY_S))
+    async with Admin(cluster.bootstrap) as admin:
+        await admin.create_topics([NewTopic(name="__retry.mailer")])
     assert await document("topic list", cluster) == {"topics": sorted([TARGET, "plain"])}
     assert SCHEDULE in (await document("topic list --internal", cluster))["topics"]
     async with Admin(cluster.bootstrap) as admin:
@@ -42,6 +47,15 @@ async def test_a_default_schedule_is_internal_and_grows_with_its_target(cluster)
     async with Producer(cluster.bootstrap) as producer:
         await producer.send_and_wait(SCHEDULE, b"now", partition=2, headers=due_in(0))
     assert [each.partition for each in await cluster.records(TARGET, at_least=1)] == [2]
+
+
+async def test_kafka_python_writes_to_a_default_schedule(cluster):
+    def send():
+        with closing(KafkaProducer(bootstrap_servers=cluster.bootstrap)) as producer:
+            producer.send(SCHEDULE, b"survey", headers=list(due_in(0))).get(30)
+
+    await asyncio.to_thread(send)
+    assert await delivered(cluster, 1) == [b"survey"]
 
 
 async def test_the_next_records_of_all_partitions_are_shown_and_a_cancelled_one_never_arrives(cluster):

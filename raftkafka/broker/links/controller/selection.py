@@ -11,7 +11,7 @@ from raftkafka.broker.groups.regexes import compile_plain_regex
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import AclBinding, AclResourceType, PatternType
-from raftkafka.model.schedules import PREFIX, owner_of
+from raftkafka.model.schedules import HIDDEN_PREFIXES, owner_of
 from raftkafka.model.topics import INTERNAL_TOPICS, SCHEMAS_TOPIC, SUBJECT_PREFIX, why_illegal
 from raftkafka.ports.source import SourceTopic
 
@@ -68,8 +68,8 @@ class Selection:
         return lambda name: matches(name) or matches(owner_of(name))
 
     def has_topic(self, topic: SourceTopic) -> bool:
-        # A default schedule is marked as internal only to hide it from the patterns of consumers.
-        is_internal = topic.name in _INTERNAL or (topic.is_internal and not topic.name.startswith(PREFIX))
+        # A default schedule or a retry topic is marked as internal only to hide it from the patterns of consumers.
+        is_internal = topic.name in _INTERNAL or (topic.is_internal and not topic.name.startswith(HIDDEN_PREFIXES))
         return not is_internal and self._topics(topic.name)
 
     def has_acl(self, acl: AclBinding) -> bool:

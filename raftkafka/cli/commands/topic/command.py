@@ -14,6 +14,7 @@ from raftkafka.cli.commands.topic.deleting import delete, delete_records, purge
 from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.wide import wide_option
+from raftkafka.model.schedules import HIDDEN_PREFIXES
 from raftkafka.terminal.ending import FAILED
 from raftkafka.terminal.output import as_json, counted, line, say, table
 
@@ -246,7 +247,7 @@ def _described(topic: TopicMetadata, *figures: Mapping[Any, Any]) -> dict[str, A
     return {
         "topic": topic.name,
         "topic_id": topic.topic_id.hex(),
-        "internal": topic.is_internal,
+        "internal": topic.is_internal or topic.name.startswith(HIDDEN_PREFIXES),
         "offsets": None if None in starts + ends else sum(filter(None, ends)) - sum(filter(None, starts)),
         "size_bytes": None if None in sizes else sum(filter(None, sizes)),
         "remote_bytes": None if None in tiers else sum([each["remote_bytes"] for each in tiers if each]),

@@ -187,3 +187,7 @@ def test_a_regex_never_matches_a_default_schedule():
     assert TopicCatalog(image).matching(".*mails") == {"mails", "__schedule.mails"}  # an earlier release's topic
     image.topic_by_name("__schedule.mails").configs = {"schedule.target.topic": "mails"}
     assert TopicCatalog(image).matching(".*mails") == {"mails"}
+
+
+def test_a_regex_never_matches_a_retry_topic():
+    assert TopicCatalog(image_of(["mails", "__retry.mails"])).matching(".*mails") == {"mails"}

@@ -7,6 +7,8 @@ from dataclasses import replace
 from itertools import count
 from types import MappingProxyType
 
+import pytest
+
 from raftkafka.broker.handlers import topic_descriptions
 from raftkafka.broker.handlers.topic_descriptions import TopicDescriptions, online_in
 from raftkafka.broker.turns import FIRST_SLICE_S, Turns
@@ -47,6 +49,25 @@ def partition(index: int, leader: int = 1) -> PartitionState:
 
 def descriptions_of_topic():
     return TopicDescriptions(lambda: image()[0])
+
+
+@pytest.mark.parametrize(
+    ("name", "configs", "when_listed", "when_named"),
+    [
+        ("t", {}, False, False),
+        ("__consumer_offsets", {}, True, True),
+        ("__schedule.t", {"schedule.target.topic": "t"}, True, False),
+        ("__schedule.t", {}, False, False),
+        ("__retry.mailer", {}, True, False),
+    ],
+)
+def test_a_hidden_topic_is_internal_only_among_all_topics(name, configs, when_listed, when_named):
+    seen, topic = image(partition(0))
+    topic = replace(topic, name=name, configs=configs)
+    seen = replace(seen, topics={TOPIC_ID: topic}, topic_ids={name: TOPIC_ID})
+    descriptions = descriptions_of_topic()
+    assert [each.is_internal for each in descriptions.of_all(seen)] == [when_listed]
+    assert descriptions.of(topic, online_in(seen)).is_internal == when_named
 
 
 def test_a_description_says_what_the_image_says():

@@ -107,3 +107,9 @@ def test_defaults_here_neither_refuse_a_batch_nor_lose_records_that_the_source_k
 def test_a_default_schedule_follows_with_its_target(topics, excluded, follows):
     selection = Selection(LinkSettings(bootstrap_servers="source:9092", topics=topics, excluded_topics=excluded))
     assert selection.has_topic(SimpleNamespace(name="__schedule.t", is_internal=False)) == follows
+
+
+@pytest.mark.parametrize(("name", "follows"), [("__schedule.t", True), ("__retry.g", True), ("__other", False)])
+def test_a_link_follows_a_topic_that_is_internal_only_to_hide_it(name, follows):
+    selection = Selection(LinkSettings(bootstrap_servers="east:9092", topics=(".*",)))
+    assert selection.has_topic(SourceTopic(name=name, is_internal=True)) == follows
