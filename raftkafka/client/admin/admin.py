@@ -9,7 +9,7 @@ run time.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from random import Random
 from types import TracebackType
 from typing import TYPE_CHECKING, Self, Unpack, cast
@@ -505,6 +505,13 @@ class Admin(
 
         reader = LogReader(self._router, self._timeout_s, portions=self._portions, needs_all_headers=False)
         return await reader.record_at(partition, offset)
+
+    def records_at(self, partition: TopicPartition, offsets: Iterable[int]) -> AsyncIterator[Record]:
+        """As `record_at` for each offset, in the order of the log, and with one fetch for the records of one batch."""
+        from raftkafka.client.admin.dead_letters import LogReader
+
+        reader = LogReader(self._router, self._timeout_s, portions=self._portions, needs_all_headers=False)
+        return reader.records_at(partition, offsets)
 
     # Requests
 

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import asyncio
 from asyncio.tasks import sleep
+from collections import deque
+from collections.abc import AsyncIterator, Iterable
 from typing import Final
 
 from raftkafka.client.connection.router import Router
@@ -19,7 +21,7 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import why_illegal
 from raftkafka.record.cursor import Cursor, Wanted
-from raftkafka.record.header import read_header
+from raftkafka.record.header import iter_headers, read_header
 from raftkafka.record.iterate import Record
 from raftkafka.record.large import HeaderLimit
 
@@ -133,6 +135,22 @@ class LogReader:
         records, _ = await self._read(partition, offset, Wanted(1, offset + 1, self._header_limit))
         return records[0] if records else None
 
+    async def records_at(self, partition: TopicPartition, offsets: Iterable[int]) -> AsyncIterator[Record]:
+        """Those of these records that the log has, in its order. No batch is fetched twice. Raises as `read`."""
+        wanted = deque(sorted(set(offsets)))
+        while wanted:
+            first = wanted[0]
+            fetched = memoryview(await self._fetch(partition, first))
+            for position, header in iter_headers(fetched):
+                batch, is_checked = fetched[position : position + header.batch_size], False
+                while wanted and wanted[0] < header.next_offset:
+                    offset = wanted.popleft()
+                    cursor, is_checked = Cursor(batch, offset, check_crcs=not is_checked), True
+                    for record in await self._take(partition, cursor, Wanted(1, offset + 1, self._header_limit)):
+                        yield record
+            if wanted and wanted[0] == first:
+                wanted.popleft()  # it is outside the log
+
     async def read(
         self, partition: TopicPartition, offset: int, *, records_max: int = RECORDS_MAX
     ) -> tuple[list[Record], int]:
@@ -152,11 +170,14 @@ class LogReader:
             if len(fetched):
                 first = read_header(fetched)
                 self._last = partition, range(first.base_offset, first.next_offset), fetched[: first.batch_size]
+        return await self._take(partition, cursor, wanted), cursor.offset
+
+    async def _take(self, partition: TopicPartition, cursor: Cursor, wanted: Wanted) -> list[Record]:
         async with self.portions.next(partition, cursor, wanted) as portion:
             if portion.omitted_headers and self._header_limit is None:
                 place = f"offset {min(portion.omitted_headers)} of {partition}"
                 raise ApiError(ErrorCode.MESSAGE_TOO_LARGE, f"{place} has too many headers for the console: use rk")
-            return portion.records, cursor.offset
+            return portion.records
 
     async def _fetch(self, partition: TopicPartition, offset: int) -> bytes | memoryview:
         deadline, level = asyncio.get_running_loop().time() + self._timeout_s, self._isolation_level

@@ -108,6 +108,14 @@ async def next_records(admin: Admin, reports: Iterable[ScheduleReport], limit: i
     return nsmallest(limit, _listed(await admin.describe_schedule([each.place for each in first], limit=limit)))
 
 
+def by_place(records: Iterable[NextRecord]) -> dict[TopicPartition, dict[int, NextRecord]]:
+    """The records of each partition by their offsets, so that they can be fetched together."""
+    found: dict[TopicPartition, dict[int, NextRecord]] = {}
+    for each in records:
+        found.setdefault(each.place, {})[each.offset] = each
+    return found
+
+
 async def _report(admin: Admin, topic: TopicMetadata, target: str | None, wait_s: float | None) -> ScheduleReport:
     by_leader: dict[int, list[TopicPartition]] = {}
     for each in topic.partitions:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from http import HTTPStatus
 from typing import Annotated, Final
 
-from raftkafka.client.admin.schedule_reports import NextRecord, ScheduleReport, next_records, report_on
+from raftkafka.client.admin.schedule_reports import NextRecord, ScheduleReport, by_place, next_records, report_on
 from raftkafka.client.types import TopicPartition
 from raftkafka.console.api.contents import Binary, Text, content
 from raftkafka.console.api.routes import Call, NoQuery, Nothing, Routes
@@ -15,6 +16,7 @@ from raftkafka.console.examining import decoded
 from raftkafka.console.offsets import WAIT_S
 from raftkafka.model.frozen import frozen
 from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.record.iterate import Record
 
 RECORDS_MAX: Final = 20
 _SHOWN_BYTES: Final = 200
@@ -62,9 +64,18 @@ async def get_schedules(call: Call[NoQuery, None]) -> Schedules:
     admin = await context.admin()
     reports = await report_on(admin, targets, wait_s=WAIT_S)
     records = await next_records(admin, reports, RECORDS_MAX)
+    shown = {each: _unread(each) for each in records}
+
+    async def read(place: TopicPartition, waiting: dict[int, NextRecord]) -> None:
+        async for record in admin.records_at(place, waiting):
+            row = waiting[record.offset]
+            shown[row] = await _with_content(context, shown[row], record, targets[place.topic])
+
     async with context.workload.whole_reads:
-        shown = [await _record(context, each, targets[each.place.topic]) for each in records]
-    return Schedules(schedules=tuple(map(_summary, reports)), next=tuple(shown))
+        for place, waiting in by_place(records).items():
+            if context.broker.view.offers(AclOperation.READ, AclResourceType.TOPIC, place.topic):
+                await or_none(read(place, waiting))
+    return Schedules(schedules=tuple(map(_summary, reports)), next=tuple(shown.values()))
 
 
 @ROUTES.add(
@@ -90,21 +101,18 @@ def _summary(report: ScheduleReport) -> ScheduleSummary:
     )
 
 
-async def _record(context: Context, waiting: NextRecord, target: str | None) -> ScheduledRecord:
-    topic, record = waiting.place.topic, None
-    if context.broker.view.offers(AclOperation.READ, AclResourceType.TOPIC, topic):
-        record = await or_none((await context.admin()).record_at(waiting.place, waiting.offset))
-    key = value = None
-    if record is not None:
-        (parts,) = await decoded(context, target or topic, [record], 0)
-        key, value = content(record.key, _SHOWN_BYTES, parts.key), content(record.value, _SHOWN_BYTES, parts.value)
+def _unread(waiting: NextRecord) -> ScheduledRecord:
     return ScheduledRecord(
-        topic=topic,
+        topic=waiting.place.topic,
         partition=waiting.place.partition,
         offset=waiting.offset,
         due_ms=waiting.due_ms,
         refusal=waiting.refusal,
-        is_read=record is not None,
-        key=key,
-        value=value,
+        is_read=False,
     )
+
+
+async def _with_content(context: Context, row: ScheduledRecord, record: Record, target: str | None) -> ScheduledRecord:
+    (parts,) = await decoded(context, target or row.topic, [record], 0)
+    key, value = content(record.key, _SHOWN_BYTES, parts.key), content(record.value, _SHOWN_BYTES, parts.value)
+    return replace(row, is_read=True, key=key, value=value)

@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import json
 from contextlib import closing
+from unittest.mock import AsyncMock
 
 import pytest
-from kafka import KafkaProducer
 
 from raftkafka.client import Admin, NewTopic, Producer, TopicPartition
+from raftkafka.client.admin import dead_letters
 from raftkafka.model.api.partitions import NewPartitions
 from raftkafka.model.risks import Action
 from raftkafka.model.schedules import TARGET_CONFIG, schedule_of
@@ -17,7 +18,7 @@ from raftkafka.testing import Cluster
 from tests.support.late_schedule import REMINDERS, miss_target
 from tests.support.rights.rights import acl
 from tests.support.rk import rk_async, rk_output
-from tests.support.schedules import DAY_S, HOUR_S, SCHEDULE, TARGET, delivered, due_in, schedule, until_waiting
+from tests.support.schedules import DAY_S, FIRST, HOUR_S, SCHEDULE, TARGET, delivered, due_in, schedule, until_waiting
 from tests.support.security.forwarded_rights import USER
 from tests.support.waiting import eventually
 
@@ -49,13 +50,30 @@ async def test_a_default_schedule_is_internal_and_grows_with_its_target(cluster)
     assert [each.partition for each in await cluster.records(TARGET, at_least=1)] == [2]
 
 
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")  # raised by the import of kafka-python
 async def test_kafka_python_writes_to_a_default_schedule(cluster):
+    from kafka import KafkaProducer
+
     def send():
         with closing(KafkaProducer(bootstrap_servers=cluster.bootstrap)) as producer:
             producer.send(SCHEDULE, b"survey", headers=list(due_in(0))).get(30)
 
     await asyncio.to_thread(send)
     assert await delivered(cluster, 1) == [b"survey"]
+
+
+@pytest.mark.parametrize("codec", ["none", "zstd"])
+async def test_the_records_of_a_list_share_their_fetches(cluster, monkeypatch, codec):
+    offsets = await schedule(cluster, *[(b"%d" % each, DAY_S) for each in range(300)], compression_type=codec)
+    for each in range(300, 305):
+        offsets += await schedule(cluster, (b"%d" % each, DAY_S))
+    fetch = AsyncMock(wraps=dead_letters.fetch_once)
+    monkeypatch.setattr(dead_letters, "fetch_once", fetch)
+    async with Admin(cluster.bootstrap) as admin:
+        values = [each.value async for each in admin.records_at(FIRST, offsets[::-2])]
+        assert (values, fetch.call_count) == ([b"%d" % each for each in range(0, 305, 2)], 1)
+        await admin.delete_records({FIRST: 2})
+        assert [each.offset async for each in admin.records_at(FIRST, [1_000, 0, 2, 305])] == [2]
 
 
 async def test_the_next_records_of_all_partitions_are_shown_and_a_cancelled_one_never_arrives(cluster):

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from raftkafka.cli.admin import with_admin
+from raftkafka.cli.admin import ask, with_admin
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.questions import confirm_deletion, yes_option
 from raftkafka.model.api.schedules import LISTED_MAX
@@ -38,10 +38,10 @@ def list_(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     from raftkafka.cli.commands.schedule import report
     from raftkafka.client.admin.schedule_reports import find_schedules, report_on
 
-    async def ask(admin: Admin) -> list[ScheduleReport]:
+    async def collect(admin: Admin) -> list[ScheduleReport]:
         return await report_on(admin, await find_schedules(admin))
 
-    found = with_admin(bootstrap_server, timeout_ms, ask)
+    found = with_admin(bootstrap_server, timeout_ms, collect)
     if json:
         as_json({"schedules": [report.document(each) for each in found]})
     else:
@@ -82,7 +82,7 @@ def describe(topic: str, limit: int, bootstrap_server: str, timeout_ms: int, jso
                 table(report.RECORD_HEAD, [report.record_row(each, contents.get(each)) for each in records])
         report.check_complete(found)
 
-    with_admin(bootstrap_server, timeout_ms, show)
+    ask(bootstrap_server, timeout_ms, show)
 
 
 @schedule.command()
@@ -110,7 +110,7 @@ def cancel(topic: str, partition: int, offset: int, bootstrap_server: str, timeo
         waiting = f"the record for {topic} that waits at offset {offset} of partition {partition}"
         return [f"{waiting}; it will never be delivered"]
 
-    async def ask(admin: Admin) -> TopicPartition:
+    async def withdraw(admin: Admin) -> TopicPartition:
         await asked.check_same(admin)
         names = list(await find_schedules(admin, topic))
         if not names:
@@ -125,7 +125,7 @@ def cancel(topic: str, partition: int, offset: int, bootstrap_server: str, timeo
         return place
 
     confirm_deletion(look, bootstrap_server, timeout_ms)
-    place = with_admin(bootstrap_server, timeout_ms, ask)
+    place = with_admin(bootstrap_server, timeout_ms, withdraw)
     if json:
         as_json({"cancelled": {**place._asdict(), "offset": offset}})
     else:
@@ -149,20 +149,19 @@ async def _why_none(admin: Admin, topic: str) -> ApiError:
 async def _contents(admin: Admin, records: Sequence[NextRecord]) -> dict[NextRecord, Preview]:
     """The starts of the records that the user may read, and that the log still has."""
     from raftkafka.cli.commands.schedule.report import preview
+    from raftkafka.client.admin.schedule_reports import by_place
 
     found: dict[NextRecord, Preview] = {}
     hidden: set[str] = set()
-    for each in records:
-        if each.place.topic in hidden:
+    for place, waiting in by_place(records).items():
+        if place.topic in hidden:
             continue
         try:
-            record = await admin.record_at(each.place, each.offset)
+            async for record in admin.records_at(place, waiting):
+                found[waiting[record.offset]] = preview(record)
         except ApiError as error:
             if error.code is not ErrorCode.TOPIC_AUTHORIZATION_FAILED:
                 raise
-            say(f"keys and values are not shown: that needs READ on {each.place.topic}")
-            hidden.add(each.place.topic)
-            continue
-        if record is not None:
-            found[each] = preview(record)
+            say(f"keys and values are not shown: that needs READ on {place.topic}")
+            hidden.add(place.topic)
     return found
