@@ -11,6 +11,8 @@ empty blocks, members and chunks yield nothing. The decompressors that are slow 
 - lz4: the frame format without checksums. Blocks of 64 KiB are independent, because Java readers refuse linked blocks.
   cramjam cannot write it without block checksums, which some Go clients misread. Any frame is read.
 - zstd: one frame at level 3.
+
+The `tight` form of each is as small as a producer's best settings make it, and may take a hundred times as long.
 """
 
 from __future__ import annotations
@@ -40,9 +42,13 @@ _SNAPPY_SHORT_BYTES: Final = 1 << 10
 _XERIAL_MAGIC: Final = b"\x82SNAPPY\0"
 _XERIAL_HEADER: Final = _XERIAL_MAGIC + b"\0\0\0\1\0\0\0\1"  # version 1, readable from version 1 on
 _XERIAL_CHUNK_BYTES: Final = 32 << 10
+_XERIAL_TIGHT_CHUNK_BYTES: Final = 1 << 20
 
 _LZ4_HEADER: Final = b"\x04\x22\x4d\x18\x60\x40\x82"  # magic, independent blocks, 64 KiB blocks, descriptor checksum
 _LZ4_BLOCK_BYTES: Final = 64 << 10
+_LZ4_TIGHT_HEADER: Final = b"\x04\x22\x4d\x18\x60\x70\x73"  # the same with blocks of 4 MiB
+_LZ4_TIGHT_BLOCK_BYTES: Final = 4 << 20
+_LZ4_TIGHT_OPTIONS: Final = {"mode": "high_compression", "compression": 12}
 _LZ4_SHORT_BYTES: Final = 256
 """As `_SNAPPY_SHORT_BYTES`, for blocks."""
 _LZ4_PLAIN: Final = 1 << 31  # the bit of a block that is not compressed
@@ -54,6 +60,7 @@ _LZ4_CONTENT_SIZE: Final = 0x08
 _LZ4_CONTENT_CHECKSUM: Final = 0x04
 
 _ZSTD_LEVEL: Final = 3
+_ZSTD_TIGHT_LEVEL: Final = 19  # higher levels need more memory in each reader
 _FIRST_ROOM: Final = 8  # the first guess at the compression ratio
 
 _BIG: Final = Struct(">i")
@@ -72,8 +79,8 @@ def _cramjam() -> Any:
     return cramjam
 
 
-def gzip_compress(plain: Packed) -> bytes:
-    press = zlib.compressobj(_GZIP_LEVEL, zlib.DEFLATED, _GZIP_WINDOW)
+def gzip_compress(plain: Packed, tight: bool = False) -> bytes:
+    press = zlib.compressobj(zlib.Z_BEST_COMPRESSION if tight else _GZIP_LEVEL, zlib.DEFLATED, _GZIP_WINDOW)
     return press.compress(plain) + press.flush()
 
 
@@ -112,9 +119,9 @@ def gzip_into(packed: Packed, out: memoryview, between: Between = None) -> int:
     return len(plain)
 
 
-def snappy_compress(plain: Packed) -> bytes:
+def snappy_compress(plain: Packed, tight: bool = False) -> bytes:
     out = [_XERIAL_HEADER]
-    for chunk in _slices(plain, _XERIAL_CHUNK_BYTES):
+    for chunk in _slices(plain, _XERIAL_TIGHT_CHUNK_BYTES if tight else _XERIAL_CHUNK_BYTES):
         packed = bytes(_cramjam().snappy.compress_raw(chunk))
         out += (_BIG.pack(len(packed)), packed)
     return b"".join(out)
@@ -175,10 +182,11 @@ def _snappy_chunks(packed: Packed, between: Between) -> Iterator[Packed]:
         at += size
 
 
-def lz4_compress(plain: Packed) -> bytes:
-    out = [_LZ4_HEADER]
-    for block in _slices(plain, _LZ4_BLOCK_BYTES):
-        packed = bytes(_cramjam().lz4.compress_block(block, store_size=False))
+def lz4_compress(plain: Packed, tight: bool = False) -> bytes:
+    out = [_LZ4_TIGHT_HEADER if tight else _LZ4_HEADER]
+    options = _LZ4_TIGHT_OPTIONS if tight else {}
+    for block in _slices(plain, _LZ4_TIGHT_BLOCK_BYTES if tight else _LZ4_BLOCK_BYTES):
+        packed = bytes(_cramjam().lz4.compress_block(block, store_size=False, **options))
         if len(packed) < len(block):
             out += (_LITTLE.pack(len(packed)), packed)
         else:
@@ -205,8 +213,8 @@ def is_one_lz4_frame(packed: Packed, between: Between = None) -> bool:
     return False
 
 
-def zstd_compress(plain: Packed) -> bytes:
-    return bytes(_cramjam().zstd.compress(plain, level=_ZSTD_LEVEL))
+def zstd_compress(plain: Packed, tight: bool = False) -> bytes:
+    return bytes(_cramjam().zstd.compress(plain, level=_ZSTD_TIGHT_LEVEL if tight else _ZSTD_LEVEL))
 
 
 def stream_into(name: str, packed: Packed, out: memoryview) -> int:

@@ -70,8 +70,8 @@ def target_of(name: str) -> int | None:
     return _TARGETS[name]
 
 
-def compress(codec: int, records: Packed) -> Packed:
-    """The record section as `codec` (attribute bits 0 to 2) writes it.
+def compress(codec: int, records: Packed, *, tight: bool = False) -> Packed:
+    """The record section as `codec` (attribute bits 0 to 2) writes it. The `tight` form is smaller, and slow to make.
 
     Raises:
         ApiError: UNSUPPORTED_COMPRESSION_TYPE.
@@ -81,7 +81,7 @@ def compress(codec: int, records: Packed) -> Packed:
     writer = _WRITERS.get(codec)
     if writer is None:
         raise _unsupported(codec)
-    return writer(records)
+    return writer(records, tight)
 
 
 def decompress(
@@ -191,7 +191,7 @@ def too_large(packed: Packed, max_bytes: int) -> ApiError:
     )
 
 
-_WRITERS: Final[Mapping[int, Callable[[Packed], bytes]]] = MappingProxyType(
+_WRITERS: Final[Mapping[int, Callable[[Packed, bool], bytes]]] = MappingProxyType(
     {GZIP: gzip_compress, SNAPPY: snappy_compress, LZ4: lz4_compress, ZSTD: zstd_compress}
 )
 

@@ -12,7 +12,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.membership.controller_channel import ControllerChannel
@@ -21,6 +21,7 @@ from raftkafka.broker.partitions.either_tier import read_cold
 from raftkafka.broker.partitions.leader_watch import LeaderWatch
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.produce.commits import PendingProduce, PendingProduces
+from raftkafka.broker.produce.shrinking import TOO_LARGE, send_smaller
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.turns import in_slices
@@ -35,7 +36,7 @@ from raftkafka.model.slices import pause, sliced, sliced_sparsely
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 from raftkafka.record.build import encode_records, estimated_size
-from raftkafka.record.header import NO_COMPRESSION, ZSTD, iter_headers
+from raftkafka.record.header import NO_COMPRESSION, iter_headers
 from raftkafka.record.iterate import Record, decode_records
 from raftkafka.record.layout import RecordFields
 from raftkafka.settings.values import ShareGroupSettings
@@ -58,11 +59,15 @@ _CAUSES: Final = {
     State.REJECTED: b"Offset rejected by client.",
     State.EXHAUSTED: b"Offset delivery count exceeded the threshold.",
 }
-_TOO_LARGE: Final = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE)
 _ERROR_HEADERS: Final = (header_names.ERROR_TYPE, header_names.ERROR_TEXT)
 
-_DeadLetter = tuple[int, RecordFields]
-"""A dead letter with the offset of its record."""
+
+class _DeadLetter(NamedTuple):
+    """A dead letter with the offset and the codec of its record."""
+
+    offset: int
+    codec: int
+    fields: RecordFields
 
 
 class DeadLetters:
@@ -150,7 +155,7 @@ class DeadLetters:
         )
         if share.stored.deliveries is not None:
             share.stored.deliveries.outcomes["dead_letters"] += len(dead_letters)
-        return dead_letters[-1][0]
+        return dead_letters[-1].offset
 
     def _dead_letters(
         self, share: SharePartition, failed: list[Span], records: bytes | memoryview, last: int
@@ -162,13 +167,13 @@ class DeadLetters:
             wanted |= dict.fromkeys(range(span.first, span.first + count), span)
         dead_letters: list[_DeadLetter] = []
         size, now_ms = 0, self._clock.now_ms()
-        for offset, source in _sources(records, list(wanted)):
+        for offset, codec, source in _sources(records, list(wanted)):
             dead_letter = _dead_letter(share, offset, wanted[offset], source, now_ms)
             key, value, _, headers = dead_letter
             size += estimated_size(key, value, headers)
             if size > STEP_BYTES and dead_letters:
                 break
-            dead_letters.append((offset, dead_letter))
+            dead_letters.append(_DeadLetter(offset, codec, dead_letter))
         return dead_letters
 
     async def _topic(self, name: str) -> Topic:
@@ -192,26 +197,25 @@ class DeadLetters:
         """A dead letter that is too large even alone and compressed is sent without the contents of its record, and at
         last also without the error.
         """
-        outcome = await self._produce(topic, index, [fields for _, fields in dead_letters])
+        produce = partial(self._produce, topic, index)
+        batch = encode_records([each.fields for each in dead_letters])
+        outcome = await produce(batch)
         runner.progressed()
-        if outcome.error_code in _TOO_LARGE and len(dead_letters) > 1:
+        if outcome.error_code in TOO_LARGE and len(dead_letters) > 1:
             await self._send(topic, index, dead_letters[: len(dead_letters) // 2])
             await self._send(topic, index, dead_letters[len(dead_letters) // 2 :])
             return
-        if outcome.error_code in _TOO_LARGE:
-            outcome = await self._produce(topic, index, [dead_letters[0][1]], ZSTD)
-        if outcome.error_code in _TOO_LARGE:
-            for smaller in _smaller_forms(dead_letters[0][1]):
-                outcome = await self._produce(topic, index, [smaller])
-                if outcome.error_code not in _TOO_LARGE:
+        outcome = await send_smaller(produce, batch, dead_letters[0].codec, outcome)
+        if outcome.error_code in TOO_LARGE:
+            for smaller in _smaller_forms(dead_letters[0].fields):
+                outcome = await produce(encode_records([smaller]))
+                if outcome.error_code not in TOO_LARGE:
                     break
         if outcome.error_code is not ErrorCode.NONE:
             raise _obstacle(f"{topic.name}-{index} refuses them: {outcome.error_message or outcome.error_code.name}")
 
-    async def _produce(
-        self, topic: Topic, index: PartitionIndex, rows: list[RecordFields], compression: int = NO_COMPRESSION
-    ) -> ProducePartitionResponse:
-        batch, leader = memoryview(encode_records(rows, compression=compression)), topic.partitions[index].leader
+    async def _produce(self, topic: Topic, index: PartitionIndex, encoded: bytearray) -> ProducePartitionResponse:
+        batch, leader = memoryview(encoded), topic.partitions[index].leader
         if leader == NO_NODE:
             raise _obstacle(f"{topic.name}-{index} has no leader")
         if leader != self._node_id:
@@ -250,8 +254,8 @@ def _obstacle(why: str) -> ApiError:
     return ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, why)
 
 
-def _sources(records: bytes | memoryview, offsets: list[int]) -> Iterator[tuple[int, Record | None]]:
-    """Each of the ascending offsets with its record, if there is one. May pause.
+def _sources(records: bytes | memoryview, offsets: list[int]) -> Iterator[tuple[int, int, Record | None]]:
+    """Each of the ascending offsets with its codec and its record, if there is one. May pause.
 
     A few compressed bytes can decompress to gigabytes, so a batch is decoded only when the caller reaches it.
     """
@@ -264,9 +268,9 @@ def _sources(records: bytes | memoryview, offsets: list[int]) -> Iterator[tuple[
             with suppress(ApiError, CorruptionError):
                 decoded = decode_records(records, position, check_crc=False, between=pause)
                 found = {each.offset: each for each in decoded}
-            yield from ((each, found.get(each)) for each in sliced_sparsely(offsets[at:end]))
+            yield from ((each, header.compression, found.get(each)) for each in sliced_sparsely(offsets[at:end]))
             at = end
-    yield from ((each, None) for each in sliced_sparsely(offsets[at:]))
+    yield from ((each, NO_COMPRESSION, None) for each in sliced_sparsely(offsets[at:]))
 
 
 def _smaller_forms(dead_letter: RecordFields) -> Iterator[RecordFields]:

@@ -1,6 +1,7 @@
 """A failed record is stored as such, then its dead letter is committed, and only then is it archived (S8)."""
 
 import asyncio
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
 from random import Random
 from types import SimpleNamespace
@@ -15,6 +16,7 @@ from raftkafka.model.api.share_fetch import Failure
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.tiers import Head
 from raftkafka.record.build import encode_records
+from raftkafka.record.header import GZIP, LZ4, NO_COMPRESSION, ZSTD, read_header
 from raftkafka.record.iterate import decode_records
 from raftkafka.share import snapshot
 from raftkafka.storage.read.planned_read import ReadResult
@@ -30,6 +32,15 @@ READ_ONLY = ApiError(ErrorCode.POLICY_VIOLATION, "read-only")
 def topic_with(value="true", leader=1):
     partitions = [SimpleNamespace(leader=leader, leader_epoch=0)]
     return SimpleNamespace(name=NAME, topic_id=b"d" * 16, configs={TOPIC_CONFIG: value}, partitions=partitions)
+
+
+class AtOnce(ThreadPoolExecutor):
+    """The tests wait for some turns of the event loop, which a thread might outlast."""
+
+    def submit(self, function, /, *given):
+        done = Future()
+        done.set_result(function(*given))
+        return done
 
 
 class Cluster:
@@ -70,8 +81,9 @@ class Cluster:
         self.target.append(request.partitions[0].records, -1, True, NOW_MS)
         return SimpleNamespace(partitions=[SimpleNamespace(error_code=ErrorCode.NONE)])
 
-    def produce(self, value, headers=()) -> None:
-        self.queue.replica.append(memoryview(encode_records([(b"key", value, 1, headers)])), -1, False, NOW_MS)
+    def produce(self, value, headers=(), codec=NO_COMPRESSION) -> None:
+        batch = encode_records([(b"key", value, 1, headers)], compression=codec)
+        self.queue.replica.append(memoryview(batch), -1, False, NOW_MS)
 
     async def end(self, *kinds) -> int:
         """Deliver and acknowledge the next records. Returns how many dead letters are then stored as due."""
@@ -107,6 +119,7 @@ class Cluster:
 
 
 async def cluster_of(records=3, *, target=None, **configs) -> Cluster:
+    asyncio.get_running_loop().set_default_executor(AtOnce())
     queue = await started(records, **{"dead_letter_topic": NAME, "copies_records": True} | configs)
     replica = await LoneReplica.open(**target or {})
     replica.become()
@@ -328,6 +341,15 @@ async def test_a_letter_that_is_too_large_is_sent_alone_then_compressed_then_wit
     for letter in (await cluster.letters())[2:]:
         assert (len(letter.headers), letter.headers[0]) == (8, (names.TOPIC, b"orders"))
         assert b"too large" in dict(letter.headers)[names.OMITTED]
+
+
+@pytest.mark.parametrize(("own", "stored"), [(NO_COMPRESSION, GZIP), (GZIP, GZIP), (LZ4, LZ4), (ZSTD, ZSTD)])
+async def test_a_large_letter_has_the_codec_of_its_record_or_gzip(own, stored):
+    cluster = await cluster_of(0, target={"message_max_bytes": 1_000})
+    cluster.produce(bytes(5_000), codec=own)
+    assert await cluster.end(REJECT) == 0
+    assert await cluster.values() == [(0, bytes(5_000))]
+    assert [read_header(each).compression for each in await Logs().read_all(cluster.target.log)] == [stored]
 
 
 async def test_a_deleted_record_gets_a_letter_without_contents(cluster):
