@@ -114,14 +114,6 @@ class Waiting:
     def lowest_offset(self) -> int | None:
         return min(map(_Chunk.lowest_offset, self._chunks), default=None)
 
-    def due_after(self, count: int) -> int | None:
-        """The due time of the entry that follows the first `count`, if there is one."""
-        for chunk in self._chunks:
-            if count < len(chunk.times):
-                return chunk.base_ms + chunk.times[count]
-            count -= len(chunk.times)
-        return None
-
     def _find(self, due_ms: int, offset: int) -> tuple[int, int] | None:
         """The index of the entry's chunk, and its index there."""
         index = bisect_right(self._bounds, _key(due_ms, offset)) - 1

@@ -107,15 +107,15 @@ def test_deleted_records_leave_the_memory_of_the_leader():
     async def tell(story):
         world, writer = story.world, story.writer
         await story.create_topics()
-        budget = world.nodes[1].node.parts.schedules._parts.budget
-        first, soon = writer.record(0), writer.record(30_000)
+        first, soon = writer.record(0), writer.record(30_000, size=1_000)
         assert await writer.write([first, soon])
         await until_written(writer, HOUR_MS)
         await asyncio.sleep(1)
-        assert budget.used_bytes
+        (leader,) = world.nodes[1].node.parts.schedules.deliveries()
+        assert leader._contents.places
         await story.site.administer(lambda admin: admin.delete_records({TopicPartition(SCHEDULE, 0): soon.offset + 1}))
         soon.cancellation = Cancellation.CONFIRMED
-        assert await world.until(lambda: not budget.used_bytes, timeout_s=5)
+        assert await world.until(lambda: not leader._contents.places, timeout_s=5)
         story.site.calendar.advance(2 * HOUR_MS)
 
     assert violations_of(tell) == []

@@ -1,119 +1,158 @@
 """Finds the keys, values and headers of a schedule's next records in its log.
 
-Layer 3. The records that are due together lie in different batches, and a batch is read and verified whole. So a read
-also keeps those of the batch's other records that come soon, within a budget for the node.
+Layer 3. The records that are due together lie in different batches, and a batch can only be verified and decompressed
+whole. So its first read notes the places of its records that come soon, and each of these is then read by itself.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import asyncio
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from raftkafka.broker.jobs import runner
-from raftkafka.broker.schedules.reading import read_committed, section_of
-from raftkafka.broker.schedules.replay import Replay
+from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.schedules.picking import Body, Picker
+from raftkafka.broker.schedules.places import Place, Places, Run
+from raftkafka.broker.schedules.reading import read_committed, section_of, visit_batches
+from raftkafka.broker.schedules.scratch import Scratches
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.slices import sliced
 from raftkafka.record.due_times import DueTimes, due_times
-from raftkafka.record.header import read_header
+from raftkafka.record.header import BatchHeader, read_header
 from raftkafka.schedule.waiting import Entry
+from raftkafka.storage.read.planned_read import ReadResult
 
-AHEAD_RECORDS: Final = 20_000
-AHEAD_MS: Final = 60_000
-"""A record comes soon if it is within both limits."""
-KEPT_BYTES_MAX: Final = 16 << 20
-_OVERHEAD_BYTES: Final = 130
-"""About what the objects of a kept record take."""
-_SEARCHED_AT_ONCE: Final = 1_024
-
-
-class Budget:
-    """The bytes that all schedules of a node keep."""
-
-    def __init__(self) -> None:
-        self.used_bytes = 0
+RUN_BYTES: Final = 128 << 10
+"""A run has this much of the log, or one larger batch."""
+RUN_UNPACKED_BYTES: Final = 1 << 20
+"""A run also ends with the batch that brings its decompressed records to this size."""
+RUNS_AT_ONCE: Final = 16
+LOOKED_AHEAD: Final = 64
+"""The runs of so many of the next records are read together."""
+SOON_MS: Final = 3_600_000
+SOON_MS_PER_BYTE: Final = 32
+"""A record comes soon if it is within both limits. A short run is cheaper to read again than to remember for long."""
 
 
 class Contents:
-    def __init__(self, replay: Replay, budget: Budget) -> None:
-        self._replay = replay
-        self._budget = budget
-        self._kept: dict[int, bytes] = {}
-        self._start = 0
+    """One leadership's reads of one partition. They raise ApiError."""
 
-    async def of(self, entries: Sequence[Entry], *, bytes_max: int | None = None) -> list[bytes]:
-        """The bodies of the first entries that fit `bytes_max`, and at least one. Raises ApiError."""
-        horizon_ms = entries[-1][0] + AHEAD_MS
-        horizon_ms = min(horizon_ms, self._replay.schedule.waiting.due_after(AHEAD_RECORDS) or horizon_ms)
-        soon_ms = entries[0][0], horizon_ms
-        wanted = {offset for _, offset in entries}
-        found: dict[int, bytes] = {}
-        bodies: list[bytes] = []
-        size = 0
-        for _, offset in entries:
-            if offset not in found and offset not in self._kept:
-                base_offset, section, times = await self._read(offset)
-                found[offset] = times.body(section, offset - base_offset)
-                await in_slices(self._keep, base_offset, section, times, soon_ms, wanted)
-                runner.progressed()
-            body = found.get(offset) or self._kept[offset]
-            size += len(body)
-            if bodies and bytes_max is not None and size > bytes_max:
-                break
-            bodies.append(body)
-        return bodies
+    def __init__(self, partition: Partition, scratches: Scratches) -> None:
+        self._partition = partition
+        self._scratch = scratches.beside(partition.log.directory)
+        self._picker = Picker(partition.log.reads, self._scratch)
+        self.places = Places(self._scratch)
+        self._held: dict[int, Body] = {}
+        """The last result, because the target first checks a batch and then gets it."""
+        self._run_offsets = 1
+        """How many offsets the last run had. Records that are closer than this probably share a run."""
+
+    async def of(self, entries: Sequence[Entry], *, now_ms: int, bytes_max: int | None = None) -> list[Body]:
+        """The bodies of the first of these sorted entries that fit `bytes_max`, and at least one."""
+        offsets = [offset for _, offset in entries]
+        if bytes_max is not None or not all(each in self._held for each in offsets):
+            places = await self._locate(offsets, (entries[0][0], max(now_ms, entries[-1][0])), bytes_max)
+            del offsets[len(places) :]
+            self._held = await self._picker.pick(places)
+            await self._read_whole([each for each in offsets if each not in self._held])
+        return [self._held[each] for each in offsets]
 
     async def entry_at(self, offset: int) -> Entry:
-        """Raises ApiError, with OFFSET_OUT_OF_RANGE if no client's record has this offset."""
-        partition = self._replay.partition
+        """Raises OFFSET_OUT_OF_RANGE if no client's record has this offset."""
+        partition = self._partition
         if not partition.log.log_start_offset <= offset < partition.log.log_end_offset:
             why = "its log ends before that" if offset >= partition.log.log_end_offset else "that offset is deleted"
             raise ApiError(
                 ErrorCode.OFFSET_OUT_OF_RANGE, f"{partition} has no scheduled record at offset {offset}: {why}"
             )
-        base_offset, _, times = await self._read(offset)
-        return times.times_ms[offset - base_offset], offset
+        header, _, times = await self._batch_at(offset)
+        return times.times_ms[offset - header.base_offset], offset
 
-    def forget(self, offsets: Sequence[int]) -> None:
-        for offset in offsets:
-            if (body := self._kept.pop(offset, None)) is not None:
-                self._budget.used_bytes -= len(body) + _OVERHEAD_BYTES
+    def end_round(self) -> None:
+        self._held = {}
+        self._scratch.yield_to_logs()
 
-    def forget_below(self, start: int) -> None:
-        """Deleted records are never delivered, so they would use up the budget for good."""
-        if start != self._start:
-            self._start = start
-            self.forget([offset for offset in self._kept if offset < start])
+    async def _locate(self, offsets: list[int], due_ms: tuple[int, int], bytes_max: int | None) -> list[Place]:
+        """The places of the first records that fit. All records are due within `due_ms`."""
+        places: list[Place] = []
+        size = 0
+        for at, offset in enumerate(offsets):
+            while (place := self.places.find(offset)) is None:
+                await self._note_runs(offsets[at : at + LOOKED_AHEAD], due_ms)
+                runner.progressed()
+            size += place.size
+            if places and bytes_max is not None and size > bytes_max:
+                break
+            places.append(place)
+        return places
 
-    def clear(self) -> None:
-        self.forget(list(self._kept))
+    async def _note_runs(self, offsets: Iterable[int], due_ms: tuple[int, int]) -> None:
+        """Read several runs side by side. Afterwards the lowest of these offsets that had no place has one."""
+        ends: dict[int, int | None] = {}
+        following = 0
+        for offset in sorted(offsets):
+            if offset >= following and len(ends) < RUNS_AT_ONCE and self.places.find(offset) is None:
+                ends[offset] = self.places.make_room(offset)
+                following = offset + self._run_offsets
+        reads = await asyncio.gather(
+            *[
+                read_committed(self._partition, offset, max_bytes=RUN_BYTES, end=end, min_one=False)
+                for offset, end in ends.items()
+            ]
+        )
+        for offset, read in zip(ends, reads, strict=True):
+            if self.places.find(offset) is not None:
+                continue
+            if read.unfit_bytes:
+                # Large batches are read one by one, which bounds the memory.
+                large = await read_committed(self._partition, offset, max_bytes=read.unfit_bytes, end=ends[offset])
+                await self._note_run(offset, large, due_ms)
+            else:
+                await self._note_run(offset, read, due_ms)
 
-    async def _read(self, offset: int) -> tuple[int, memoryview, DueTimes]:
-        """The base offset, the records and the due times of the batch with this offset."""
-        partition = self._replay.partition
-        read = await read_committed(partition, offset, max_bytes=1)
+    async def _note_run(self, offset: int, read: ReadResult, due_ms: tuple[int, int]) -> None:
+        last_ms = due_ms[1] + min(SOON_MS, SOON_MS_PER_BYTE * len(read.records))
+        run = Run(read.first_offset, read.position, first_ms=due_ms[0], last_ms=last_ms)
+        unpacked, unpacked_bytes = bytearray(), 0
+
+        def note(position: int, header: BatchHeader, section: memoryview) -> bool:
+            nonlocal unpacked_bytes
+            run.add(position, header, section, unpacked)
+            unpacked_bytes += len(section)
+            return unpacked_bytes < RUN_UNPACKED_BYTES
+
+        def keep() -> None:
+            """One function does both, so that a cancellation cannot leave an extent without a run."""
+            if unpacked:
+                run.extent = self._scratch.put(unpacked, self._partition.log.directory)
+            self.places.add(run)
+
+        await visit_batches(read.records, note)
+        if run.place_of(offset) is None:
+            raise self._no_record(offset)
+        await in_slices(keep)
+        self._run_offsets = run.end - run.start
+
+    async def _read_whole(self, offsets: list[int]) -> None:
+        """Get the records that their places did not yield from their batches. This read reports a damaged log."""
+        missing = sorted(offsets, reverse=True)
+        while missing:
+            header, section, times = await self._batch_at(missing[-1])
+            while missing and missing[-1] < header.next_offset:
+                offset = missing.pop()
+                self._held[offset] = Body(times.body(section, offset - header.base_offset), header.compression)
+            runner.progressed()
+
+    async def _batch_at(self, offset: int) -> tuple[BatchHeader, memoryview, DueTimes]:
+        """The header, the records and the due times of the batch with this offset."""
+        read = await read_committed(self._partition, offset, max_bytes=1)
         if len(read.records) and not (header := read_header(read.records)).is_control:
             section = await section_of(read.records, 0, header)
             times = due_times(section)
             if 0 <= offset - header.base_offset < len(times.times_ms):
-                return header.base_offset, section, times
-        raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE, f"{partition} has no scheduled record at offset {offset}")
+                return header, section, times
+        raise self._no_record(offset)
 
-    def _keep(
-        self, base_offset: int, section: memoryview, times: DueTimes, soon_ms: tuple[int, int], wanted: set[int]
-    ) -> None:
-        """May pause. Earlier records are mostly delivered, and a backlog would look them up again at each read."""
-        first_ms, last_ms = soon_ms
-        waiting, times_ms = self._replay.schedule.waiting, times.times_ms
-        for first in sliced(range(0, len(times_ms), _SEARCHED_AT_ONCE)):
-            part = times_ms[first : first + _SEARCHED_AT_ONCE]
-            for index in [index for index, due_ms in enumerate(part, first) if first_ms <= due_ms <= last_ms]:
-                offset = base_offset + index
-                if offset in self._kept or not (offset in wanted or (times_ms[index], offset) in waiting):
-                    continue
-                size = times.spans[2 * index + 1] - times.spans[2 * index] + _OVERHEAD_BYTES
-                if self._budget.used_bytes + size > KEPT_BYTES_MAX:
-                    return
-                self._kept[offset] = times.body(section, index)
-                self._budget.used_bytes += size
+    def _no_record(self, offset: int) -> ApiError:
+        return ApiError(ErrorCode.OFFSET_OUT_OF_RANGE, f"{self._partition} has no scheduled record at offset {offset}")

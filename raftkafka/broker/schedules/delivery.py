@@ -13,10 +13,12 @@ from typing import Final
 
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.broker.produce.shrinking import TOO_LARGE
 from raftkafka.broker.schedules.clocks import Clocks, Now
-from raftkafka.broker.schedules.contents import Budget, Contents
+from raftkafka.broker.schedules.contents import Contents
 from raftkafka.broker.schedules.replay import Replay
-from raftkafka.broker.schedules.sending import TOO_LARGE, Sender
+from raftkafka.broker.schedules.scratch import Scratches
+from raftkafka.broker.schedules.sending import Sender
 from raftkafka.metadata.image import Topic
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -53,7 +55,7 @@ class DeliveryParts:
     clock: Clock
     clocks: Clocks
     sender: Sender
-    budget: Budget
+    scratches: Scratches
     has_lease: Callable[[], bool]
     new_producer_id: Callable[[], Awaitable[ProducerId]]
 
@@ -65,7 +67,7 @@ class Delivery:
         self.replay = replay
         self._partition = replay.partition
         self._parts = parts
-        self._contents = Contents(replay, parts.budget)
+        self._contents = Contents(self._partition, parts.scratches)
         self.leader_epoch = self._partition.leader_epoch
         self._notes_end = self._partition.log.log_end_offset
         """All notes of the log, also those of earlier leaders, are below this offset."""
@@ -83,7 +85,7 @@ class Delivery:
                 self._round, every_s=lambda: self._pause_s, on=(ApiError,), backoff=RETRIES, wake=self.replay.changed
             )
         finally:
-            self._contents.clear()
+            self._contents.places.clear()
 
     async def cancel(self, offset: int) -> None:
         """Return once the record can no longer be delivered. Raises ApiError."""
@@ -99,7 +101,6 @@ class Delivery:
             await self._settle()
         except ApiError as error:
             raise ApiError(ErrorCode.REQUEST_TIMED_OUT, f"the outcome is unknown: {runner.cause_of(error)}") from None
-        self._contents.forget([offset])
 
     async def _round(self) -> None:
         if self._pause_s:
@@ -110,6 +111,8 @@ class Delivery:
         except ApiError as error:
             self.obstacle = runner.cause_of(error)
             raise
+        finally:
+            self._contents.end_round()
         self.obstacle = None
         for (_, offset), why in islice(self.refused.items(), 1):
             self.obstacle = f"the record at offset {offset} waits, because {why}"
@@ -119,11 +122,12 @@ class Delivery:
         await self._settle()
         schedule = self.replay.schedule
         self.refused = {entry: why for entry, why in self.refused.items() if entry in schedule.waiting}
-        self._contents.forget_below(schedule.start)
         if schedule.taken is None and not schedule.waiting:
-            self._contents.clear()
+            self._contents.places.clear()
             self._pause_s = IDLE_S
             return
+        if schedule.taken is None:
+            self._contents.places.sweep(self._following(), schedule.start)
         target = self._parts.sender.target(self._partition.log.config.schedule_target)
         now = await self._parts.clocks.now()
         if schedule.taken is None:
@@ -170,7 +174,7 @@ class Delivery:
         self, target: Topic, index: PartitionIndex, entries: list[Entry], now_ms: int
     ) -> tuple[list[Entry], Offset]:
         """The first entries that the target takes as one batch, and its high watermark."""
-        bodies = await self._contents.of(entries, bytes_max=BATCH_BYTES)
+        bodies = await self._contents.of(entries, now_ms=now_ms, bytes_max=BATCH_BYTES)
         while True:
             try:
                 return entries[: len(bodies)], await self._parts.sender.send(target, index, bodies, now_ms=now_ms)
@@ -179,7 +183,6 @@ class Delivery:
                     raise
                 if len(bodies) == 1:
                     self.refused[entries[0]] = error.message
-                    self._contents.forget([entries[0][1]])
                     return [], Offset(0)
             bodies = bodies[: len(bodies) // 2]
 
@@ -197,7 +200,7 @@ class Delivery:
             # The target was created again or restored, or this is a promoted standby. It may or may not have the records.
             outcome = Returned()
         elif entries:
-            bodies, producer = await self._contents.of(entries), (taken.producer_id, taken.sequence)
+            bodies, producer = await self._contents.of(entries, now_ms=now_ms), (taken.producer_id, taken.sequence)
             try:
                 await self._parts.sender.send(
                     target, taken.partition, bodies, now_ms=now_ms, producer=producer, since=taken.since
@@ -208,11 +211,16 @@ class Delivery:
                 outcome = Returned()  # The target has lost an earlier batch, by an unclean election.
         if isinstance(outcome, Returned):
             self._last = None
-        self._contents.forget([offset for _, offset in taken.entries])
+        else:
+            self._contents.places.note_delivered(taken.entries)
         self._append(outcome)
 
+    def _following(self) -> Entry | None:
+        """The next record to take."""
+        return next((each for each in self.replay.schedule.waiting if each not in self.refused), None)
+
     def _plan_pause(self, now: Now) -> None:
-        following = next((each for each in self.replay.schedule.waiting if each not in self.refused), None)
+        following = self._following()
         if following is None:
             return
         due_ms = following[0]

@@ -3,37 +3,61 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from functools import partial
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import Offset
-from raftkafka.record.header import HEADER_BYTES, BatchHeader
+from raftkafka.model.slices import sliced
+from raftkafka.record.header import HEADER_BYTES, BatchHeader, iter_headers
 from raftkafka.record.unfolding import heavy_section, light_section, needs_thread
 from raftkafka.storage.read.planned_read import ReadResult
 
 
-async def read_committed(partition: Partition, offset: int, *, max_bytes: int) -> ReadResult:
-    """At least one batch below the high watermark, if there is one. Damage takes the replica offline.
+async def read_committed(
+    partition: Partition, offset: int, *, max_bytes: int, end: int | None = None, min_one: bool = True
+) -> ReadResult:
+    """As `LogReads.read_cold`, for batches below the high watermark. Damage takes the replica offline.
 
     Raises:
         ApiError: OFFSET_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
     """
+    below = Offset(partition.high_watermark if end is None else min(end, partition.high_watermark))
     try:
-        return await partition.log.reads.read_cold(Offset(offset), max_bytes=max_bytes, end=partition.high_watermark)
+        return await partition.log.reads.read_cold(Offset(offset), max_bytes=max_bytes, end=below, min_one=min_one)
     except (CorruptionError, StorageError) as error:
         partition.take_offline(error)
         raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error)) from None
 
 
-def stored_section(records: bytes | memoryview, position: int, header: BatchHeader) -> memoryview:
+async def visit_batches(records: bytes | memoryview, visit: Callable[[int, BatchHeader, memoryview], bool]) -> None:
+    """Call `visit` with each batch's position, header and uncompressed records, until it returns False. It may pause."""
+    batches = iter_headers(records)
+
+    def visit_light() -> tuple[int, BatchHeader] | None:
+        """Stop at a batch that takes long to decompress, and return that."""
+        for position, header in sliced(batches):
+            section = light_section(header.compression, _stored_section(records, position, header))
+            if section is None:
+                return position, header
+            if not visit(position, header, section):
+                break
+        return None
+
+    while (heavy := await in_slices(visit_light)) is not None:
+        if not await in_slices(visit, *heavy, await section_of(records, *heavy)):
+            break
+
+
+def _stored_section(records: bytes | memoryview, position: int, header: BatchHeader) -> memoryview:
     return memoryview(records)[position + HEADER_BYTES : position + header.batch_size]
 
 
 async def section_of(records: bytes | memoryview, position: int, header: BatchHeader) -> memoryview:
     """The uncompressed records of the batch at `position`."""
-    codec, packed = header.compression, stored_section(records, position, header)
+    codec, packed = header.compression, _stored_section(records, position, header)
     if (section := light_section(codec, packed)) is not None:
         return section
     if needs_thread(codec):

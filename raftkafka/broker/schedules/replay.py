@@ -7,28 +7,24 @@ to keep (D4). It reads up to the high watermark: an open transaction holds up no
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.schedules.reading import read_committed, section_of, stored_section
+from raftkafka.broker.schedules.reading import read_committed, visit_batches
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_EPOCH, Offset
-from raftkafka.model.slices import sliced
 from raftkafka.record.due_times import due_times
-from raftkafka.record.header import BatchHeader, iter_headers
+from raftkafka.record.header import BatchHeader
 from raftkafka.record.iterate import decode_pairs
 from raftkafka.record.markers import read_marker
-from raftkafka.record.unfolding import light_section
 from raftkafka.schedule import notes
 from raftkafka.schedule.state import Schedule
 
 READ_BYTES: Final = 256 << 10
-
-_Batch = tuple[int, BatchHeader]
 
 
 class Replay:
@@ -116,10 +112,8 @@ class Replay:
         if read.next_offset <= schedule.position:
             return False
         epoch = self.partition.log.epochs.epoch_at(Offset(read.next_offset - 1))
-        batches = iter_headers(read.records)
         try:
-            while (heavy := await in_slices(_apply_light, schedule, read.records, batches)) is not None:
-                await in_slices(_apply_records, schedule, heavy[1], await section_of(read.records, *heavy))
+            await visit_batches(read.records, partial(_apply_batch, schedule, read.records))
         except ApiError:
             self.schedule = Schedule(
                 self.partition.log.log_start_offset
@@ -129,26 +123,17 @@ class Replay:
         return True
 
 
-def _apply_light(schedule: Schedule, records: bytes | memoryview, batches: Iterator[_Batch]) -> _Batch | None:
-    """Apply the batches up to one that takes long to decompress, and return that. May pause."""
-    for position, header in sliced(batches):
-        if header.is_control:
-            if (marker := read_marker(records, position)) is not None:
-                schedule.end_transaction(header.producer_id, commits=marker.commits)
-            continue
-        section = light_section(header.compression, stored_section(records, position, header))
-        if section is None:
-            return position, header
-        if not _apply_records(schedule, header, section) and header.records_count == 1:
-            ((_, key, value),) = decode_pairs(records, position, check_crc=False)
-            if (note := notes.decode(key, value or b"")) is not None:
-                schedule.apply(note)
-    return None
-
-
-def _apply_records(schedule: Schedule, header: BatchHeader, section: memoryview) -> bool:
-    """False if the batch is not a client's. May pause."""
-    times_ms = due_times(section).times_ms
-    if times_ms:
+def _apply_batch(
+    schedule: Schedule, records: bytes | memoryview, position: int, header: BatchHeader, section: memoryview
+) -> bool:
+    """Always True, so that the visit goes on. May pause."""
+    if header.is_control:
+        if (marker := read_marker(records, position)) is not None:
+            schedule.end_transaction(header.producer_id, commits=marker.commits)
+    elif times_ms := due_times(section).times_ms:
         schedule.add(header.base_offset, times_ms, transaction=header.producer_id if header.is_transactional else None)
-    return bool(times_ms)
+    elif header.records_count == 1:
+        ((_, key, value),) = decode_pairs(records, position, check_crc=False)
+        if (note := notes.decode(key, value or b"")) is not None:
+            schedule.apply(note)
+    return True

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Sequence
 from functools import partial
 from typing import Final
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.leader_watch import LeaderWatch
+from raftkafka.broker.produce.shrinking import send_smaller
+from raftkafka.broker.schedules.picking import Body
 from raftkafka.broker.schedules.receiving import COMMIT_TIMEOUT_S, Receiver
 from raftkafka.metadata.image import Topic
 from raftkafka.model.api.schedules import DeliverScheduled, DeliverScheduledResponse
@@ -16,9 +17,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NO_OFFSET, NodeId, Offset, PartitionIndex, TopicIdPartition
 from raftkafka.ports.peer import Peers, PeerUnavailableError
 from raftkafka.record.build import encode_bodies
-from raftkafka.record.header import NO_COMPRESSION, ZSTD
 
-TOO_LARGE: Final = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE)
 SENT_BYTES_MAX: Final = 8 << 20
 """A larger record is sent only compressed."""
 
@@ -42,7 +41,7 @@ class Sender:
         self,
         target: Topic,
         index: PartitionIndex,
-        bodies: Sequence[bytes],
+        bodies: Sequence[Body],
         *,
         now_ms: int,
         producer: tuple[int, int] = (-1, -1),
@@ -55,14 +54,14 @@ class Sender:
         Raises:
             ApiError: the target's error, with a message that names it.
         """
-        encode = partial(encode_bodies, bodies, timestamp_ms=now_ms, producer=producer)
+        batch = encode_bodies([each.content for each in bodies], timestamp_ms=now_ms, producer=producer)
+        request = partial(self._request, target, index, since=since)
         response = DeliverScheduledResponse(error_code=ErrorCode.MESSAGE_TOO_LARGE)
-        if len(bodies[0]) <= SENT_BYTES_MAX:
-            response = await self._request(target, index, encode(compression=NO_COMPRESSION), since)
-        if response.error_code in TOO_LARGE and len(bodies) == 1:
+        if len(bodies[0].content) <= SENT_BYTES_MAX:
+            response = await request(batch)
+        if len(bodies) == 1:
             # The record may have fitted the schedule only because its producer had compressed it.
-            packed = await asyncio.get_running_loop().run_in_executor(None, partial(encode, compression=ZSTD))
-            response = await self._request(target, index, packed, since)
+            response = await send_smaller(request, batch, bodies[0].codec, response)
         if response.error_code is not ErrorCode.NONE:
             why = response.error_message or response.error_code.name
             raise ApiError(response.error_code, f"{target.name}-{index} refuses the delivery: {why}")

@@ -6,9 +6,9 @@ from collections.abc import Callable
 
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.schedules.clocks import Clocks
-from raftkafka.broker.schedules.contents import Budget
 from raftkafka.broker.schedules.delivery import DeliveryParts
 from raftkafka.broker.schedules.receiving import Receiver
+from raftkafka.broker.schedules.scratch import Scratches
 from raftkafka.broker.schedules.sending import Sender
 from raftkafka.broker.schedules.table import Schedules
 from raftkafka.broker.transactions.producer_ids import ProducerIds
@@ -33,7 +33,7 @@ def build_schedules(
         clock=given.clock,
         clocks=clocks,
         sender=Sender(node_id=node_id, store=store, peers=raft.peers, receiver=receiver),
-        budget=Budget(),
+        scratches=Scratches(given.disk, given.clock),
         has_lease=has_lease,
         new_producer_id=producer_ids.take,
     )

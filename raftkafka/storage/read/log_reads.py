@@ -9,6 +9,7 @@ from typing import NamedTuple
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import Offset, TimestampMs
 from raftkafka.model.slices import pause
+from raftkafka.ports.disk import File
 from raftkafka.record.header import HEADER_BYTES, BatchHeader, read_header
 from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.read import lookup, times
@@ -79,6 +80,25 @@ class LogReads:
                 continue
             if result is not None and changes == self._reader.changes:
                 return result
+
+    def read_part(self, offset: Offset, position: int, size: int) -> bytes | memoryview | None:
+        """Bytes of the segment that has `offset`. None on a page cache miss. Raises as `read`.
+
+        They are not verified, so the caller needs a checksum of its own from an earlier read.
+        """
+        return self._file_with(offset).read_cached(position, size)
+
+    async def read_part_cold(self, offset: Offset, position: int, size: int) -> bytes:
+        """Like `read_part`, but wait for the disk off the event loop."""
+        return await self._reader.disk.read_cold(self._file_with(offset), position, size)
+
+    def _file_with(self, offset: Offset) -> File:
+        if self.is_closed:
+            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, f"{self._state} is closed")
+        self._check_range(offset, Offset(offset + 1))
+        segment = self._segments.covering(offset)
+        self._segments.touch(segment)
+        return segment.opened()
 
     def header_at(self, offset: Offset) -> BatchHeader | None:
         """The header of the batch with this offset, or of the next one. It may wait for the device. Raises as `read`."""

@@ -38,6 +38,8 @@ class ReadResult:
     """Whether the last batch is the last of its segment. One read of a log never spans two segments."""
     empty_batches: int = 0
     """How many batches have no records. A region has none of these."""
+    position: int = 0
+    """Where the batches begin in their segment, if they were read from one."""
     unfit_bytes: int = 0
     """If there are no records because the first batch exceeds the limit: the size of that batch."""
     aborted: AbortedTransactions | None = None
@@ -134,7 +136,7 @@ class PlannedRead:
             return self._nothing(following)
         segment, stop = self.segment, self.position + size
         self.hints.remember(next_offset, (segment, stop, next_offset))
-        return ReadResult(records, first_offset, next_offset, stop >= segment.size, empty_batches)
+        return ReadResult(records, first_offset, next_offset, stop >= segment.size, empty_batches, self.position)
 
     def _nothing(self, unfit_bytes: int) -> ReadResult:
         return ReadResult(records=b"", first_offset=self.offset, next_offset=self.offset, unfit_bytes=unfit_bytes)

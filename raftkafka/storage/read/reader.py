@@ -44,7 +44,7 @@ class LogReader:
     """Reads the segments of one log. They may change between the steps of a search, but never during a step."""
 
     def __init__(self, disk: Disk, segments: Segments, epochs: EpochHistory) -> None:
-        self._disk = disk
+        self.disk = disk
         self._segments = segments
         self._epochs = epochs
         self._hints = Hints(disk)
@@ -126,9 +126,9 @@ class LogReader:
             wish = next(search)
             while True:
                 if isinstance(wish, _Bytes):
-                    wish = search.send(await self._disk.read_cold(wish.file, wish.position, wish.size))
+                    wish = search.send(await self.disk.read_cold(wish.file, wish.position, wish.size))
                 else:
-                    await load_indexes(self._disk, wish.segment, rebuild=wish.damaged)
+                    await load_indexes(self.disk, wish.segment, rebuild=wish.damaged)
                     wish = search.send(b"")
         except StopIteration as done:
             return done.value  # type: ignore[no-any-return]

@@ -7,8 +7,12 @@ import random
 import pytest
 
 from raftkafka.client import Admin, AlterableConfig, ApiError, ConfigResource, ErrorCode, Producer, ResourceType
+from raftkafka.client.offsets import fetch_once
+from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.schedules import DUE_HEADER
+from raftkafka.record.compression import CODECS
+from raftkafka.record.header import read_header
 from raftkafka.testing import Cluster
 from tests.support.schedules import (
     DAY_S,
@@ -138,6 +142,17 @@ async def test_a_record_that_the_target_refuses_waits_alone(cluster):
         assert "mails-0 refuses" in (await described(cluster)).next[0].refusal
         await limit_target(admin, 10000)
     assert (await delivered(cluster, 4))[3:] == [large]
+
+
+@pytest.mark.parametrize(("own", "stored"), [("none", "gzip"), ("gzip", "gzip"), ("lz4", "lz4"), ("zstd", "zstd")])
+async def test_a_large_record_arrives_with_its_own_codec_or_gzip(cluster, own, stored):
+    await cluster.create_topic(SCHEDULE)
+    async with Admin(cluster.bootstrap) as admin:
+        await limit_target(admin, 1000)
+        await schedule(cluster, (b"z" * 5_000, 0), compression_type=own)
+        assert await delivered(cluster, 1) == [b"z" * 5_000]
+        row = await fetch_once(admin._router, TopicPartition(TARGET, 0), 0, max_bytes=1, timeout_s=30)
+    assert read_header(row.records).compression == CODECS[stored]
 
 
 async def test_records_above_a_megabyte_reach_a_target_on_another_node():

@@ -31,4 +31,3 @@ def test_it_agrees_with_a_set(monkeypatch, spread_ms):
     ordered = sorted(model)
     assert list(waiting) == ordered
     assert all(each in waiting and (each[0] + (1 << 32), each[1]) not in waiting for each in model)
-    assert [waiting.due_after(at) for at in range(len(model) + 1)] == [*(due for due, _ in ordered), None]

@@ -1,7 +1,6 @@
 """A failed record is stored as such, then its dead letter is committed, and only then is it archived (S8)."""
 
 import asyncio
-from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
 from random import Random
 from types import SimpleNamespace
@@ -21,6 +20,7 @@ from raftkafka.record.iterate import decode_records
 from raftkafka.share import snapshot
 from raftkafka.storage.read.planned_read import ReadResult
 from tests.support.partitions.logs import Logs
+from tests.unit.broker.no_threads import AtOnce
 from tests.unit.broker.replication.lone_replica import LoneReplica
 from tests.unit.broker.shares.queues import NOW_MS, Member, acknowledgement, started
 from tests.unit.share.delivery_queue import ACCEPT, REJECT, RELEASE
@@ -32,15 +32,6 @@ READ_ONLY = ApiError(ErrorCode.POLICY_VIOLATION, "read-only")
 def topic_with(value="true", leader=1):
     partitions = [SimpleNamespace(leader=leader, leader_epoch=0)]
     return SimpleNamespace(name=NAME, topic_id=b"d" * 16, configs={TOPIC_CONFIG: value}, partitions=partitions)
-
-
-class AtOnce(ThreadPoolExecutor):
-    """The tests wait for some turns of the event loop, which a thread might outlast."""
-
-    def submit(self, function, /, *given):
-        done = Future()
-        done.set_result(function(*given))
-        return done
 
 
 class Cluster:
