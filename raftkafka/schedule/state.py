@@ -1,7 +1,8 @@
 """What the committed log of one partition of a schedule says.
 
-Layer 1, pure. Invariant (D1): the state changes only by applying that log in order, so all replicas agree on it. A note
-follows the records that it names, so a log without its oldest records gives the same state for the others.
+Layer 1, pure. Invariant (D1): the state changes only by applying that log, so all replicas agree on it. A note
+follows the records that it names, so a log without its oldest records gives the same state for the others. Records are
+applied in order, and so are notes. A note may pass records that it does not name, because that gives the same state.
 """
 
 from __future__ import annotations
@@ -24,6 +25,8 @@ class Schedule:
         self.start = start
         self.position = start
         """The log from `start` up to this offset is applied. The caller moves it."""
+        self.notes_end = start
+        """The notes below this offset are applied. It may be above `position`."""
         self.waiting = Waiting()
         self.taken: Taken | None = None
         self._undecided: dict[int, tuple[array[int], array[int]]] = {}
@@ -45,6 +48,15 @@ class Schedule:
         if commits and producer_id in self._undecided:
             self._begin_waiting(*self._undecided[producer_id])
         self._undecided.pop(producer_id, None)
+
+    def apply_once(self, offset: int, note: Note) -> None:
+        """Apply the note at this offset, unless that has happened ahead of the records before it."""
+        if offset >= self.notes_end:
+            self.apply(note)
+            self.notes_end = offset + 1
+
+    def has_notes_below(self, offset: int) -> bool:
+        return max(self.position, self.notes_end) >= offset
 
     def apply(self, note: Note) -> None:
         if isinstance(note, Cancelled):

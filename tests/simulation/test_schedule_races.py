@@ -6,7 +6,7 @@ import asyncio
 from random import Random
 
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.schedules import receiving, replay
+from raftkafka.broker.schedules import delivery, receiving, replay
 from raftkafka.broker.schedules.clocks import Clocks
 from raftkafka.broker.schedules.sending import Sender
 from raftkafka.client import ConfigResource, Producer, TopicPartition
@@ -151,4 +151,38 @@ def test_a_taken_batch_that_the_target_no_longer_accepts_waits_and_is_reported(m
         await limit(9_000)
         assert await world.until(lambda: sent.appends, timeout_s=5)
 
+    assert violations_of(tell) == []
+
+
+def test_due_records_do_not_wait_for_a_replay_that_is_behind_the_writers(monkeypatch):
+    monkeypatch.setattr(replay, "READ_BYTES", 1)
+    monkeypatch.setattr(delivery, "BATCH_RECORDS_MAX", 1)
+    read_committed, is_slow = replay.read_committed, asyncio.Event()
+
+    async def read_slowly(*given, **named):
+        await asyncio.sleep(0.1 if is_slow.is_set() else 0)
+        return await read_committed(*given, **named)
+
+    async def tell(story):
+        world, writer = story.world, story.writer
+        await story.create_topics()
+        *due, cancelled = [await until_written(writer, HOUR_MS) for _ in range(6)]
+        await asyncio.sleep(1)
+        is_slow.set()
+        for _ in range(100):
+            await until_written(writer, 3 * HOUR_MS)
+        await writer.cancel(cancelled)
+        assert cancelled.cancellation is Cancellation.CONFIRMED
+        story.site.calendar.advance(2 * HOUR_MS)
+        assert await world.until(lambda: all(each.appends for each in due), timeout_s=5)
+        (leader,) = world.nodes[1].node.parts.schedules.deliveries()
+        assert leader.replay.schedule.position < 100
+        is_slow.clear()
+        story.site.calendar.advance(2 * HOUR_MS)
+        assert await world.until(
+            lambda: all(each.appends for each in story.site.history.sent.values() if each is not cancelled),
+            timeout_s=30,
+        )
+
+    monkeypatch.setattr(replay, "read_committed", read_slowly)
     assert violations_of(tell) == []

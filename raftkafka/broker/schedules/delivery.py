@@ -16,7 +16,7 @@ from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.produce.shrinking import TOO_LARGE
 from raftkafka.broker.schedules.clocks import Clocks, Now
 from raftkafka.broker.schedules.contents import Contents
-from raftkafka.broker.schedules.replay import Replay
+from raftkafka.broker.schedules.replay import OwnNote, Replay
 from raftkafka.broker.schedules.scratch import Scratches
 from raftkafka.broker.schedules.sending import Sender
 from raftkafka.metadata.image import Topic
@@ -233,9 +233,9 @@ class Delivery:
         """Wait until the state has every note of the log, and check that this leadership lasts. Raises ApiError."""
         while True:
             self._partition.check_leader(self.leader_epoch)
-            if self.replay.has_reached(self._notes_end):
+            if self.replay.has_notes_below(self._notes_end):
                 return
-            await self.replay.reach(self._notes_end, NOTE_TIMEOUT_S)
+            await self.replay.reach(self._notes_end, NOTE_TIMEOUT_S, notes_only=True)
 
     def _append(self, note: Note) -> None:
         if not self._parts.has_lease():
@@ -243,4 +243,5 @@ class Delivery:
         now_ms = self._parts.clock.now_ms()
         batch = memoryview(encode_records([(*notes.encode(note), now_ms, ())]))
         appended = self._partition.append(batch, self.leader_epoch, True, now_ms, is_checked=True)
+        self.replay.expect(OwnNote(note, Offset(appended.last_offset), self.leader_epoch, after=self._notes_end))
         self._notes_end = Offset(appended.last_offset + 1)
