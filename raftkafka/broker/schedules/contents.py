@@ -6,7 +6,6 @@ whole. So its first read notes the places of its records that come soon, and eac
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterable, Sequence
 from typing import Final
 
@@ -14,7 +13,7 @@ from raftkafka.broker.jobs import runner
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.schedules.picking import Body, Picker
 from raftkafka.broker.schedules.places import Place, Places, Run
-from raftkafka.broker.schedules.reading import read_committed, section_of, visit_batches
+from raftkafka.broker.schedules.reading import read_committed, read_several, section_of, visit_batches
 from raftkafka.broker.schedules.scratch import Scratches
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -95,13 +94,8 @@ class Contents:
             if offset >= following and len(ends) < RUNS_AT_ONCE and self.places.find(offset) is None:
                 ends[offset] = self.places.make_room(offset)
                 following = offset + self._run_offsets
-        reads = await asyncio.gather(
-            *[
-                read_committed(self._partition, offset, max_bytes=RUN_BYTES, end=end, min_one=False)
-                for offset, end in ends.items()
-            ]
-        )
-        for offset, read in zip(ends, reads, strict=True):
+        reads = await read_several(self._partition, ends, max_bytes=RUN_BYTES)
+        for offset, read in sorted(reads.items()):
             if self.places.find(offset) is not None:
                 continue
             if read.unfit_bytes:
@@ -122,16 +116,18 @@ class Contents:
             unpacked_bytes += len(section)
             return unpacked_bytes < RUN_UNPACKED_BYTES
 
-        def keep() -> None:
+        def keep_unpacked() -> None:
             """One function does both, so that a cancellation cannot leave an extent without a run."""
-            if unpacked:
-                run.extent = self._scratch.put(unpacked, self._partition.log.directory)
+            run.extent = self._scratch.put(unpacked, self._partition.log.directory)
             self.places.add(run)
 
         await visit_batches(read.records, note)
         if run.place_of(offset) is None:
             raise self._no_record(offset)
-        await in_slices(keep)
+        if unpacked:
+            await in_slices(keep_unpacked)
+        else:
+            self.places.add(run)
         self._run_offsets = run.end - run.start
 
     async def _read_whole(self, offsets: list[int]) -> None:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
 
 from raftkafka.broker.partitions.partition import Partition
@@ -24,12 +25,40 @@ async def read_committed(
     Raises:
         ApiError: OFFSET_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
     """
-    below = Offset(partition.high_watermark if end is None else min(end, partition.high_watermark))
+    below = _below(partition, end)
     try:
         return await partition.log.reads.read_cold(Offset(offset), max_bytes=max_bytes, end=below, min_one=min_one)
     except (CorruptionError, StorageError) as error:
         partition.take_offline(error)
         raise ApiError(ErrorCode.KAFKA_STORAGE_ERROR, str(error)) from None
+
+
+async def read_several(
+    partition: Partition, ends: Mapping[int, int | None], *, max_bytes: int
+) -> dict[int, ReadResult]:
+    """Up to `max_bytes` from each offset to its end, even if no batch fits. Raises as `read_committed`.
+
+    On a busy node, each switch to a thread takes milliseconds. So only the reads that need the device go there, side by side.
+    """
+    reads: dict[int, ReadResult] = {}
+    for offset, end in ends.items():
+        with suppress(CorruptionError, StorageError):  # the second attempt reports it
+            if not partition.log.reads.is_closed:
+                read = partition.log.reads.read(
+                    Offset(offset), max_bytes=max_bytes, end=_below(partition, end), min_one=False
+                )
+                if read is not None:
+                    reads[offset] = read
+    if cold := [each for each in ends if each not in reads]:
+        attempts = [
+            read_committed(partition, each, max_bytes=max_bytes, end=ends[each], min_one=False) for each in cold
+        ]
+        reads.update(zip(cold, await asyncio.gather(*attempts), strict=True))
+    return reads
+
+
+def _below(partition: Partition, end: int | None) -> Offset:
+    return Offset(partition.high_watermark if end is None else min(end, partition.high_watermark))
 
 
 async def visit_batches(records: bytes | memoryview, visit: Callable[[int, BatchHeader, memoryview], bool]) -> None:

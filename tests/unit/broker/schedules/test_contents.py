@@ -114,6 +114,12 @@ async def test_cold_reads_run_side_by_side(backlog, monkeypatch, codec):
     assert max(most) > 5
 
 
+async def test_cached_records_that_were_sent_one_by_one_need_no_thread(backlog, monkeypatch):
+    backlog.write(100, 1)
+    monkeypatch.setattr(backlog.replica.disk, "read_cold", None)
+    await backlog.deliver_all()
+
+
 async def test_only_the_records_that_come_soon_are_remembered(backlog):
     backlog.write(1, 50, codecs=(LZ4,), spread_ms=1_000 * SOON_MS)
     await backlog.deliver(1)
