@@ -12,10 +12,8 @@ from typing import Final
 import click
 from click.core import ParameterSource
 
+from raftkafka.operations import cluster_variables
 from raftkafka.terminal.output import say
-
-VARIABLES: Final = ("RK_PROFILE", "RK_BOOTSTRAP_SERVER", "RK_COMMAND_CONFIG")
-"""The variables that lead a command away from localhost."""
 
 _PARAMETERS: Final = ("bootstrap_server", "command_config", "server_properties")
 """The options that name a cluster without a profile. `conflicts.py` refuses them beside --profile."""
@@ -54,6 +52,18 @@ def profile_in_use() -> str | None:
     return click.get_current_context().meta.get(_PROFILE)
 
 
+def as_variables(servers: str) -> dict[str, str]:
+    """The variables that lead another process to the running command's cluster. An empty one counts as unset."""
+    context, variables = click.get_current_context(), dict.fromkeys(cluster_variables.VARIABLES, "")
+    if (name := profile_in_use()) is not None:
+        return variables | {cluster_variables.PROFILE: name}
+    path = context.meta.get(f"{_GIVEN}command_config")
+    return variables | {
+        cluster_variables.SERVERS: servers,
+        cluster_variables.CONFIG: os.path.abspath(path) if path else "",
+    }
+
+
 def _chosen_profile(context: click.Context) -> str | None:
     name: str | None = context.meta.get(f"{_GIVEN}profile")
     if name is None or context.get_parameter_source("profile") is ParameterSource.COMMANDLINE:
@@ -61,9 +71,8 @@ def _chosen_profile(context: click.Context) -> str | None:
     # click handles typed options first, so each of them has its source by now, unless --bootstrap-server is typed too.
     if any(context.get_parameter_source(each) is ParameterSource.COMMANDLINE for each in _PARAMETERS):
         return None
-    # Either variable may be the one that was forgotten, so neither wins.
-    for other in filter(os.environ.get, VARIABLES[1:]):
-        raise click.UsageError(f"RK_PROFILE and {other} are both set: unset one, or pass --profile", context)
+    if (conflict := cluster_variables.conflict()) is not None:
+        raise click.UsageError(f"{conflict}, or pass --profile", context)
     return name
 
 
@@ -85,10 +94,7 @@ def _use_profile(context: click.Context, name: str) -> str:
 def _use_file(context: click.Context, path: str, servers: str) -> str:
     """The file may also supply the servers."""
     from raftkafka.cli.command_config import COMMAND_CONFIG
-    from raftkafka.client_properties.files import read_file
-    from raftkafka.client_properties.security import client_properties
 
-    properties = context.meta[COMMAND_CONFIG] = read_file(path)
-    if context.get_parameter_source("bootstrap_server") is ParameterSource.DEFAULT:
-        return client_properties(properties).take("bootstrap.servers") or servers
+    is_given = context.get_parameter_source("bootstrap_server") is not ParameterSource.DEFAULT
+    servers, context.meta[COMMAND_CONFIG] = cluster_variables.with_file(servers if is_given else None, path)
     return servers

@@ -128,7 +128,7 @@ class HandlerThreads:
         report: Callable[[], None] | None = None
         if future.set_running_or_notify_cancel():
             try:
-                report = partial(future.set_result, _without_stop_iteration(call))
+                report = partial(future.set_result, without_stop_iteration(call))
             except BaseException as error:  # noqa: BLE001 - the future passes it on
                 report = partial(future.set_exception, error)
         self._idle.release()  # before the report, which may lead to the next call
@@ -136,7 +136,7 @@ class HandlerThreads:
             report()
 
 
-def _without_stop_iteration(call: Callable[[], object]) -> object:
+def without_stop_iteration(call: Callable[[], object]) -> object:
     try:
         return call()
     except StopIteration as error:  # a future of Python 3.11 refuses it, and would never end

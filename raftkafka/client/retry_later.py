@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.client.producer.due_times import Delay, due_ms_of
+from raftkafka.client.producer.due_times import Delay, delay_ms, due_ms_of
 from raftkafka.client.retry_header import ATTEMPTS_MAX, RETRY_HEADER, RetryMark
 from raftkafka.client.share.errors import RejectRecord
 from raftkafka.client.types import Headers, ShareRecord, WallClock
@@ -15,9 +15,8 @@ ATTEMPTS: Final = 10
 class RetryLater(Exception):  # noqa: N818 - a verdict, not a failure of the client
     """Raised by a handler or a task that wants to run again after `delay`, a timedelta or a number of seconds.
 
-    A copy of the record waits in the topic's schedule, and holds no lock. If the job has had `attempts` attempts, it is
-    rejected instead. The copy returns to the record's topic, where other readers see it too. To prevent that, name
-    another `topic` to which the worker subscribes.
+    A copy of the record waits in a schedule, and holds no lock. If the job has had `attempts` attempts, at most 100,000,
+    it is rejected instead. The copy goes to the group's retry topic, or to another `topic` that the worker reads.
     """
 
     def __init__(self, delay: Delay, *, attempts: int = ATTEMPTS, topic: str | None = None) -> None:
@@ -30,6 +29,20 @@ class RetryLater(Exception):  # noqa: N818 - a verdict, not a failure of the cli
         self.delay = delay
         self.attempts = attempts
         self.topic = topic
+
+
+def verdict_in(error: BaseException) -> BaseException:
+    """The `RetryLater` or `RejectRecord` that a TaskGroup has wrapped, if nothing else has failed. Otherwise `error`.
+
+    A retry goes before a rejection, and the longest delay before shorter ones.
+    """
+    if not isinstance(error, BaseExceptionGroup):
+        return error
+    inner = [verdict_in(each) for each in error.exceptions]
+    if not all(isinstance(each, RetryLater | RejectRecord) for each in inner):
+        return error
+    retries = [each for each in inner if isinstance(each, RetryLater)]
+    return max(retries, key=lambda each: delay_ms(each.delay)) if retries else inner[0]
 
 
 def check_attempts(record: ShareRecord, retry: RetryLater) -> None:

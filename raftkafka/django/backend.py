@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
 from typing import Any
-from uuid import uuid4
 
+from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.utils import timezone
 
 from raftkafka.django.framework import BaseTaskBackend, Task, TaskResult, TaskResultStatus, task_enqueued
+from raftkafka.tasks.application import application_of
 from raftkafka.tasks.calls import Call, topic_of
-from raftkafka.tasks.sending import send
+from raftkafka.tasks.sending import Sending, new_call
 
 
 class Backend(BaseTaskBackend):
@@ -29,6 +32,8 @@ class Backend(BaseTaskBackend):
             raise ImproperlyConfigured(
                 f"TASKS[{alias!r}] takes no OPTIONS: set the variables RK_BOOTSTRAP_SERVER and RK_COMMAND_CONFIG"
             )
+        if not self.queues:
+            raise ImproperlyConfigured(f"TASKS[{alias!r}] must list its QUEUES, because workers read only those queues")
         try:
             for queue in self.queues:
                 topic_of(queue)
@@ -38,28 +43,36 @@ class Backend(BaseTaskBackend):
     def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         """Returns when the cluster has stored the job. Raises as `raftkafka.tasks.Task.enqueue` does."""
         self.validate_task(task)
-        result = new_result(task, str(uuid4()), args, kwargs)
+        call = new_call(task.module_path, args, dict(kwargs), application_of(project_module(task)))
         due = task.run_after
         if due is not None and timezone.is_naive(due):  # Django allows this without USE_TZ, and means TIME_ZONE
             due = timezone.make_aware(due, timezone.get_default_timezone())
-        send(Call(result.id, task.module_path, result.args, result.kwargs), task.queue_name, at=due).result()
-        set_fields(result, enqueued_at=timezone.now())
-        task_enqueued.send(type(self), task_result=result)
+        Sending([call], task.queue_name, at=due).wait()
+        result = new_result(task, call)
+        task_enqueued.send_robust(type(self), task_result=result)
         return result
 
 
-def new_result(task: Task, job_id: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
-    """The result of a job that has not started. Django converts the arguments to JSON's types, or raises TypeError."""
+def project_module(task: Task) -> str:
+    """The module that names the application. The tasks of an installed app belong to the project that uses it."""
+    return str(settings.SETTINGS_MODULE or os.environ.get("DJANGO_SETTINGS_MODULE") or task.func.__module__)
+
+
+def new_result(task: Task, call: Call) -> TaskResult:
+    """The result of a job that has not started."""
+    enqueued_at = None if call.enqueued_ms is None else datetime.fromtimestamp(call.enqueued_ms / 1000, UTC)
+    if enqueued_at is not None and not settings.USE_TZ:
+        enqueued_at = timezone.make_naive(enqueued_at, timezone.get_default_timezone())
     return TaskResult(
         task=task,
-        id=job_id,
+        id=call.id,
         status=TaskResultStatus.READY,
-        enqueued_at=None,
+        enqueued_at=enqueued_at,
         started_at=None,
         last_attempted_at=None,
         finished_at=None,
-        args=args,
-        kwargs=kwargs,
+        args=call.args,
+        kwargs=call.kwargs,
         backend=task.backend,
         errors=[],
         worker_ids=[],

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import re
+from importlib.metadata import version
+
 import django
+from django.core.exceptions import ImproperlyConfigured
 
 if django.VERSION >= (6,):
     from django.tasks import task_backends
@@ -10,6 +14,10 @@ if django.VERSION >= (6,):
     from django.tasks.base import Task, TaskContext, TaskError, TaskResult, TaskResultStatus
     from django.tasks.signals import task_enqueued, task_finished, task_started
 else:
+    # Earlier releases have other names, which a job would miss only after it has run.
+    _found = version("django-tasks")
+    if [int(each) for each in re.findall(r"\d+", _found)[:2]] < [0, 11]:
+        raise ImproperlyConfigured(f"raftkafka needs django-tasks 0.11 or newer, or Django 6, and has found {_found}")
     from django_tasks import task_backends
     from django_tasks.backends.base import BaseTaskBackend
     from django_tasks.base import Task, TaskContext, TaskError, TaskResult, TaskResultStatus

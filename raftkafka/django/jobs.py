@@ -8,7 +8,6 @@ import sys
 from functools import partial
 from importlib import import_module
 from traceback import format_exception
-from typing import Any
 
 import django
 from django.conf import settings
@@ -17,8 +16,8 @@ from django.db import close_old_connections, reset_queries
 from django.utils import timezone
 from django.utils.module_loading import autodiscover_modules
 
-from raftkafka.client.retry_later import RetryLater
-from raftkafka.django.backend import Backend, new_result, set_fields
+from raftkafka.client.retry_later import RetryLater, verdict_in
+from raftkafka.django.backend import Backend, new_result, project_module, set_fields
 from raftkafka.django.framework import (
     Task,
     TaskContext,
@@ -29,7 +28,8 @@ from raftkafka.django.framework import (
     task_finished,
     task_started,
 )
-from raftkafka.tasks.registry import REGISTRY
+from raftkafka.tasks.calls import Call
+from raftkafka.tasks.registry import REGISTRY, Entry
 from raftkafka.tasks.running import current_job
 
 
@@ -46,11 +46,10 @@ def register_project() -> None:
     if not tasks:
         raise ImproperlyConfigured("the project has no task: define one in the module `tasks` of an installed app")
     for task in tasks:
-        REGISTRY.add(task.module_path, partial(_run, task), origin=task.module_path)
-    for backend in backends:
-        # A backend without QUEUES allows any name.
-        for queue in backend.queues or {each.queue_name for each in tasks}:
-            REGISTRY.add_queue(queue)
+        for queue in {queue for backend in backends for queue in backend.queues}:  # `using` may choose any of them
+            REGISTRY.add(
+                Entry(task.module_path, task.func, queue=queue, module=project_module(task), run=partial(_run, task))
+            )
 
 
 def _imported_tasks() -> list[Task]:
@@ -60,32 +59,33 @@ def _imported_tasks() -> list[Task]:
     return [each for each in values if issubclass(type(each), Task)]  # `isinstance` would evaluate lazy objects
 
 
-def _run(task: Task, /, *args: Any, **kwargs: Any) -> None:
+def _run(task: Task, call: Call) -> None:
     job, now = current_job(), timezone.now()
-    result = new_result(task, job.id, args, kwargs)
+    result = new_result(task, call)
     # Django counts the attempts by their workers, and the earlier ones are not known.
     workers = [""] * (job.attempt - 1) + [f"{socket.gethostname()}:{os.getpid()}"]
     set_fields(result, status=TaskResultStatus.RUNNING, started_at=now, last_attempted_at=now, worker_ids=workers)
     reset_queries()
     close_old_connections()
     try:
-        _call(task, result)
+        _call(task, call, result)
     finally:
         close_old_connections()
 
 
-def _call(task: Task, result: TaskResult) -> None:
-    task_started.send(Backend, task_result=result)
+def _call(task: Task, call: Call, result: TaskResult) -> None:
+    """The error of a receiver is only logged, because it would repeat a job that has succeeded."""
+    task_started.send_robust(Backend, task_result=result)
     context = [TaskContext(task_result=result)] if task.takes_context else []
     try:
-        returned = task.call(*context, *result.args, **result.kwargs)
-    except RetryLater:
-        raise  # the job has not finished
+        returned = task.call(*context, *call.args, **call.kwargs)
     except Exception as error:
+        if isinstance(verdict_in(error), RetryLater):
+            raise  # the job has not finished
         path = f"{type(error).__module__}.{type(error).__qualname__}"
         result.errors.append(TaskError(exception_class_path=path, traceback="".join(format_exception(error))))
         set_fields(result, status=TaskResultStatus.FAILED, finished_at=timezone.now())
-        task_finished.send(Backend, task_result=result)
+        task_finished.send_robust(Backend, task_result=result)
         raise
     set_fields(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now(), _return_value=returned)
-    task_finished.send(Backend, task_result=result)
+    task_finished.send_robust(Backend, task_result=result)

@@ -1,22 +1,27 @@
 """The record of a job: a JSON object with `id`, `task`, `args` and `kwargs`, in the topic of its queue. Layer 5, pure.
 
-Invariant: a task gets the values that were enqueued, except that a tuple arrives as a list. Records outlive releases, so
-a reader ignores the fields that it does not know.
+Invariant: a task gets the values that were enqueued. Records outlive releases, so a reader ignores the fields that it
+does not know, and needs only these four.
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from math import isfinite
 from typing import Any, Final, NamedTuple
 
 from raftkafka.client.share.errors import RejectRecord
-from raftkafka.model.topics import why_illegal
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.schedules import DUE_MAX_MS
+from raftkafka.model.topics import NAME_MAX_CHARS, why_illegal
+from raftkafka.tasks.arguments import Inspection, NotJsonError, TooLargeError, with_tuples
 
 DEFAULT_QUEUE: Final = "default"
-DEPTH_MAX: Final = 100
-"""How deeply lists and dicts may nest. It also ends the check of a value that contains itself."""
+DEFAULT_GROUP: Final = "tasks"
+JOB_MAX_BYTES: Final = (1 << 20) - 200
+"""With its batch's header and a due time, a job fits the default limits of a producer and a topic."""
+
+_encode: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, check_circular=False).encode
 
 
 def topic_of(queue: str) -> str:
@@ -30,22 +35,53 @@ def topic_of(queue: str) -> str:
 
 
 class Call(NamedTuple):
-    """One call of the task with the name `task`."""
+    """One call of the task with the name `task`. Another client's job may lack `application` and `enqueued_ms`."""
 
     id: str
     task: str
     args: Sequence[Any]
     kwargs: Mapping[str, Any]
+    application: str | None = None
+    enqueued_ms: int | None = None
+
+    def __str__(self) -> str:
+        return f"job {self.id[:NAME_MAX_CHARS]} of {self.task[:NAME_MAX_CHARS]}"
 
     def encoded(self) -> bytes:
-        """Raises TypeError, which names the argument that is not JSON."""
+        """The task comes first, because lists show the beginning of a value.
+
+        Raises:
+            TypeError: names the argument that is not JSON.
+            ApiError: MESSAGE_TOO_LARGE.
+        """
+        fields: dict[str, object] = {"task": self.task, "args": self.args, "kwargs": self.kwargs, "id": self.id}
+        extras = {"application": self.application, "enqueued_ms": self.enqueued_ms, "tuples": self._tuples()}
+        fields |= {name: each for name, each in extras.items() if each}
+        # A file's name may have surrogates. Python's decoder takes them in this form, and does not join two of them.
+        value = _encode(fields).encode(errors="surrogatepass")
+        if len(value) > JOB_MAX_BYTES:
+            raise self._too_large()
+        return value
+
+    def _tuples(self) -> list[int]:
+        inspection = Inspection(JOB_MAX_BYTES)
         for name, value in (*enumerate(self.args, 1), *self.kwargs.items()):
-            if (found := _not_json(value, 0)) is not None:
+            try:
+                inspection.check(value)
+            except NotJsonError as found:
                 raise TypeError(
-                    f"argument {name!r} of task {self.task} is not JSON: found {found}. "
-                    "Pass only None, bool, int, float, str, lists, and dicts with str keys"
-                )
-        return json.dumps(self._asdict(), separators=(",", ":")).encode()
+                    f"argument {name!r} of task {self.task} is not JSON: found {found}. Pass only None, bool, int, "
+                    "float, str, lists, tuples, and dicts with str keys, and no subclass of these"
+                ) from None
+            except TooLargeError:
+                raise self._too_large() from None
+        return inspection.tuples
+
+    def _too_large(self) -> ApiError:
+        text = (
+            f"a job of task {self.task} exceeds {JOB_MAX_BYTES} bytes: store large arguments elsewhere, and pass an id"
+        )
+        return ApiError(ErrorCode.MESSAGE_TOO_LARGE, text)
 
 
 def call_in(value: bytes | None) -> Call:
@@ -54,25 +90,18 @@ def call_in(value: bytes | None) -> Call:
         fields = json.loads(value or b"")
     except (ValueError, RecursionError) as error:
         raise RejectRecord(f"the record is no job of a task, because it is not JSON: {error}") from None
-    match fields:
-        case {"id": str(job_id), "task": str(task), "args": list(args), "kwargs": dict(kwargs)}:
-            return Call(job_id, task, args, kwargs)
-    raise RejectRecord("the record is no job of a task: it needs the strings id and task, args and kwargs")
-
-
-def _not_json(value: object, depth: int) -> str | None:
-    """Describe the first part of the value that JSON would refuse or change."""
-    if value is None or isinstance(value, str | int):
-        return None
-    if isinstance(value, float):
-        return None if isfinite(value) else f"the float {value}"
-    if depth >= DEPTH_MAX:
-        return f"more than {DEPTH_MAX} levels of nesting"
-    if isinstance(value, dict):
-        for key in value:
-            if not isinstance(key, str):
-                return f"a key of type {type(key).__name__}"
-        value = list(value.values())
-    if not isinstance(value, list | tuple):
-        return f"a value of type {type(value).__name__}"
-    return next(filter(None, (_not_json(each, depth + 1) for each in value)), None)
+    if type(fields) is not dict:
+        fields = {}
+    job_id, task, args, kwargs = fields.get("id"), fields.get("task"), fields.get("args"), fields.get("kwargs")
+    if not (type(job_id) is str and type(task) is str and type(args) is list and type(kwargs) is dict):
+        raise RejectRecord("the record is no job of a task: it needs the strings id and task, args and kwargs")
+    if (tuples := fields.get("tuples")) is not None:
+        try:
+            *args, kwargs = with_tuples([*args, kwargs], frozenset(tuples))
+        except (TypeError, RecursionError) as error:
+            raise RejectRecord(f"the record is no job of a task, because of its tuples: {error}") from None
+    application, enqueued_ms = fields.get("application"), fields.get("enqueued_ms")
+    is_time = type(enqueued_ms) is int and 0 <= enqueued_ms <= DUE_MAX_MS
+    return Call(
+        job_id, task, args, kwargs, None if application is None else str(application), enqueued_ms if is_time else None
+    )

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Any
 
+from raftkafka.client.connection.address import parse_bootstrap
 from raftkafka.client.producer.blocking import BlockingProducer
-
-_DEFAULT_SERVERS: Final = "localhost:9092"
+from raftkafka.operations import cluster_variables
 
 _of_worker: dict[str, Any] = {}
 _producers: dict[object, BlockingProducer] = {}
@@ -18,29 +18,26 @@ _producers: dict[object, BlockingProducer] = {}
 def client_settings() -> dict[str, Any]:
     """`bootstrap_servers` and the TLS and login settings, for any client: `Producer(**client_settings())`.
 
-    In `rk worker` they are the worker's own. Elsewhere they come from RK_BOOTSTRAP_SERVER and from the properties file
-    that RK_COMMAND_CONFIG names, as for `rk`.
+    In `rk worker` and its child processes they are the worker's own. Elsewhere they come from RK_PROFILE, or from
+    RK_BOOTSTRAP_SERVER and RK_COMMAND_CONFIG, as for `rk`.
 
     Raises:
-        ConfigurationError: names the key of that file and what is wrong with it.
+        ConfigurationError: the variables contradict each other, or a profile or a key of the file is wrong.
         OSError: the file cannot be read.
     """
     if _of_worker:
         return dict(_of_worker)
-    servers, path = _environment()
-    if not path:
-        return {"bootstrap_servers": servers or _DEFAULT_SERVERS}
-    from raftkafka.client_properties.files import read_file
-    from raftkafka.client_properties.security import client_properties, options_of
+    servers, properties = cluster_variables.resolve()
+    if not properties:
+        return {"bootstrap_servers": servers}
+    from raftkafka.client_properties.security import options_of
 
-    properties = read_file(path)
-    servers = servers or client_properties(properties).take("bootstrap.servers")
-    return {"bootstrap_servers": servers or _DEFAULT_SERVERS, **options_of(properties)}
+    return {"bootstrap_servers": servers, **options_of(properties)}
 
 
 def shared_producer() -> BlockingProducer:
     """The process's producer with the `client_settings`, which also sends the jobs of tasks. Do not stop it."""
-    source = "worker" if _of_worker else _environment()
+    source = "worker" if _of_worker else tuple(map(os.environ.get, cluster_variables.VARIABLES))
     if (producer := _producers.get(source)) is None:
         # If two threads race, the producer that loses has not connected yet.
         producer = _producers.setdefault(source, BlockingProducer(**client_settings()))
@@ -54,5 +51,9 @@ def use_in_worker(settings: Mapping[str, Any]) -> None:
     _producers.pop("worker", None)
 
 
-def _environment() -> tuple[str | None, str | None]:
-    return os.environ.get("RK_BOOTSTRAP_SERVER"), os.environ.get("RK_COMMAND_CONFIG")
+def release_producers(servers: str) -> None:
+    """Forget the producers of a test cluster that ends. Each stops once the program has dropped it too."""
+    addresses = set(parse_bootstrap(servers))
+    for source, producer in list(_producers.items()):
+        if addresses.intersection(producer._bootstrap):
+            _producers.pop(source, None)

@@ -5,24 +5,31 @@ Invariant: `enqueue` returns only after the job is stored, and stores no job who
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import Future
-from copy import copy
+from contextlib import suppress
 from datetime import datetime
 from functools import partial, update_wrapper
 from inspect import isasyncgenfunction, isfunction, isgeneratorfunction, signature
-from typing import Any, Generic, ParamSpec, Protocol, Self, TypeVar, cast, overload
-from uuid import uuid4
+from operator import methodcaller
+from types import FunctionType
+from typing import Any, Generic, NamedTuple, ParamSpec, Protocol, Self, TypeVar, cast, overload
 
-from raftkafka.client.producer.due_times import Delay, due_ms_of
-from raftkafka.client.types import RecordMetadata, WallClock
+from raftkafka.client.producer.due_times import Delay, delay_ms, due_ms_of
+from raftkafka.client.types import WallClock
 from raftkafka.tasks.calls import DEFAULT_QUEUE, Call
-from raftkafka.tasks.registry import REGISTRY, path_of
-from raftkafka.tasks.sending import Enqueued, send
+from raftkafka.tasks.registry import REGISTRY, Entry, path_of
+from raftkafka.tasks.sending import ENQUEUE_TIMEOUT_S, Enqueued, Sending, new_call
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
+
+
+class _Options(NamedTuple):
+    """The arguments of `using`."""
+
+    delay: Delay | None = None
+    at: datetime | None = None
+    enqueue_timeout: Delay = ENQUEUE_TIMEOUT_S
 
 
 class Task(Generic[_P, _R]):
@@ -31,15 +38,17 @@ class Task(Generic[_P, _R]):
     Only `task` makes it. `name` stands in the records of its jobs, which go to the topic `tasks.QUEUE`.
     """
 
-    def __init__(self, function: Callable[_P, _R], *, name: str, queue: str) -> None:
+    def __init__(self, function: Callable[_P, _R], entry: Entry) -> None:
         update_wrapper(self, function)
-        self.name = name
-        self.queue = queue
+        self.name = entry.name
+        self.queue = entry.queue
         self._function = function
+        self._entry = entry
         # A decorator below `task` may supply some of the arguments itself.
         self._signature = signature(function, follow_wrapped=False)
-        self._delay: Delay | None = None
-        self._at: datetime | None = None
+        self._options = _Options()
+        self._base: Self | None = None
+        """The task of which `using` has made this copy."""
 
     def __repr__(self) -> str:
         return f"<task {self.name}>"
@@ -47,40 +56,57 @@ class Task(Generic[_P, _R]):
     def __call__(self, /, *args: _P.args, **kwargs: _P.kwargs) -> _R:
         return self._function(*args, **kwargs)
 
-    def using(self, *, delay: Delay | None = None, at: datetime | None = None) -> Self:
-        """A copy whose jobs are due `delay` (a timedelta, or seconds) after their `enqueue`, or `at` an aware datetime."""
+    def __reduce__(self) -> str | tuple[Any, ...]:
+        """A task is pickled by its name in its module, as a function is."""
+        if self._base is None:
+            return self._function.__qualname__
+        return methodcaller("using", **self._options._asdict()), (self._base,)
+
+    def using(
+        self, *, delay: Delay | None = None, at: datetime | None = None, enqueue_timeout: Delay | None = None
+    ) -> Self:
+        """A copy whose jobs are due `delay` (a timedelta, or seconds) after their `enqueue`, or `at` an aware datetime.
+
+        `enqueue_timeout` limits the wait for the cluster, which is 15 s by default. What is left out stays as it is.
+        """
+        options = self._options
         if delay is not None or at is not None:
             due_ms_of(delay, at, WallClock().now_ms())
-        delayed = copy(self)
-        delayed._delay, delayed._at = delay, at
-        return delayed
+            options = options._replace(delay=delay, at=at)
+        if enqueue_timeout is not None:
+            if delay_ms(enqueue_timeout) <= 0:
+                raise ValueError(f"enqueue_timeout must be positive, not {enqueue_timeout}")
+            options = options._replace(enqueue_timeout=enqueue_timeout)
+        changed = object.__new__(type(self))
+        changed.__dict__.update(self.__dict__, _options=options, _base=self._base or self)
+        return changed
 
     def enqueue(self, /, *args: _P.args, **kwargs: _P.kwargs) -> Enqueued:
         """Store a job that calls the function with these arguments. It blocks until the cluster has acknowledged.
 
         Raises:
             TypeError: the arguments do not fit the function, or are not JSON.
-            RaftKafkaError: as from `BlockingProducer.send_and_wait`.
+            ValueError: a later definition has taken the task's name.
+            ConfigurationError: the queue belongs to another application, or this one needs a name.
+            RaftKafkaError: as from `BlockingProducer.send_and_wait`. After a timeout, the job may still be stored.
         """
-        job_id, sent = self._send(args, kwargs)
-        return _enqueued(job_id, sent.result())
+        return self._sending([self._call(args, kwargs)]).wait()[0]
 
     async def aenqueue(self, /, *args: _P.args, **kwargs: _P.kwargs) -> Enqueued:
-        """`enqueue` for code on an event loop. A cancellation does not withdraw the job."""
-        job_id, sent = self._send(args, kwargs)
-        return _enqueued(job_id, await asyncio.wrap_future(sent))
+        """`enqueue` for code on an event loop. After a cancellation, the job may still be stored."""
+        return (await self._sending([self._call(args, kwargs)]).await_all())[0]
 
-    def _send(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[str, Future[RecordMetadata]]:
+    def _call(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Call:
         try:
             self._signature.bind(*args, **kwargs)
         except TypeError as error:
             raise TypeError(f"the arguments do not fit task {self.name}: {error}") from None
-        call = Call(str(uuid4()), self.name, args, kwargs)
-        return call.id, send(call, self.queue, delay=self._delay, at=self._at)
+        self._entry.check_current()
+        return new_call(self.name, args, kwargs, self._entry.application)
 
-
-def _enqueued(job_id: str, stored: RecordMetadata) -> Enqueued:
-    return Enqueued(job_id, stored.topic, stored.partition, stored.offset)
+    def _sending(self, calls: Sequence[Call]) -> Sending:
+        delay, at, timeout = self._options
+        return Sending(calls, self.queue, delay=delay, at=at, timeout_s=delay_ms(timeout) / 1000)
 
 
 class _Decorator(Protocol):
@@ -98,7 +124,7 @@ def task(
 
     Raises:
         TypeError: the function cannot be a task.
-        ValueError: the name is taken, or the queue's name does not fit a topic.
+        ValueError: the name is taken or would not identify the function, or the queue's name does not fit a topic.
     """
     if function is None:
         return cast("_Decorator", partial(task, name=name, queue=queue))
@@ -108,7 +134,21 @@ def task(
         raise TypeError("a task must not yield: calling a generator function does not run its body")
     if name is not None and not (isinstance(name, str) and name):
         raise ValueError(f"a task's name must be a non-empty str, not {name!r}")
-    origin = path_of(function)
-    REGISTRY.add_queue(queue)
-    REGISTRY.add(name or origin, function, origin=origin)
-    return Task(function, name=name or origin, queue=queue)
+    if name is None and (wrapped := _wrapped_without_name(function)) is not None:
+        raise ValueError(
+            f"the task would be named {path_of(function)}, as would any other that this decorator or factory makes. "
+            f"Give the wrapper of {wrapped.__qualname__} functools.wraps, or the task a name="
+        )
+    entry = Entry(name or path_of(function), function, queue=queue, module=function.__module__)
+    REGISTRY.add(entry)
+    return Task(function, entry)
+
+
+def _wrapped_without_name(function: FunctionType) -> FunctionType | None:
+    """A function that a local function has got from outside. The processes of an application may wrap different ones."""
+    scope, is_local, _ = function.__qualname__.rpartition("<locals>")
+    for cell in function.__closure__ or () if is_local else ():
+        with suppress(ValueError):  # the variable has no value yet
+            if isfunction(inner := cell.cell_contents) and not inner.__qualname__.startswith(scope):
+                return inner
+    return None

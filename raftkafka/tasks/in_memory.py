@@ -10,14 +10,15 @@ import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from heapq import heappop, heappush
 from inspect import iscoroutine
 from itertools import count
 from typing import Any, Final, NamedTuple, Self
 
-from raftkafka.client.handlers import complete
+from raftkafka.client.handlers import complete, without_stop_iteration
 from raftkafka.client.producer.due_times import Delay, due_ms_of
-from raftkafka.client.retry_later import RetryLater, check_attempts, headers_of_copy
+from raftkafka.client.retry_later import RetryLater, check_attempts, headers_of_copy, verdict_in
 from raftkafka.client.types import Headers, RecordMetadata, ShareRecord, WallClock
 from raftkafka.tasks.calls import call_in
 from raftkafka.tasks.running import run_job
@@ -86,7 +87,7 @@ class InMemoryQueue:
         """`run` on the caller's event loop. Plain tasks run in a thread, as in a worker."""
         for record in self._due(advance):
             with self._retrying(record):
-                await complete(await asyncio.to_thread(run_job, record))
+                await complete(await asyncio.to_thread(without_stop_iteration, partial(run_job, record)))
 
     def _add(
         self, topic: str, value: bytes | None, delay: Delay | None, at: datetime | None, headers: Headers = ()
@@ -114,6 +115,8 @@ class InMemoryQueue:
     def _retrying(self, record: ShareRecord) -> Iterator[None]:
         try:
             yield
-        except RetryLater as retry:
+        except (RetryLater, ExceptionGroup) as error:
+            if not isinstance(retry := verdict_in(error), RetryLater):
+                raise
             check_attempts(record, retry)
             self._add(record.topic, record.value, retry.delay, None, headers_of_copy(record, record.topic, "tests"))

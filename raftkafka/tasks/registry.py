@@ -1,63 +1,109 @@
 """The tasks of this process, by name. Layer 5.
 
-Invariant: a record can name only a function that is registered here. No name from a record is ever imported.
+Invariants: a record can name only a function that is registered here, and no name from a record is ever imported. If two
+functions have claimed one name, the earlier one enqueues nothing, and no worker starts.
 """
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Callable
-from typing import Final, NamedTuple
+from typing import Final
 
-from raftkafka.tasks.calls import topic_of
+from raftkafka.model.errors import ConfigurationError
+from raftkafka.tasks.application import application_of, import_name
+from raftkafka.tasks.calls import Call, topic_of
 
-_MAIN: Final = ("__main__", "__mp_main__")
 
+class Entry:
+    """One definition of a task. `module` names its application, and `run` replaces the plain call of its `function`.
 
-class _Entry(NamedTuple):
-    function: Callable[..., object]
-    origin: str
+    Raises:
+        TypeError, ValueError: the queue's name does not fit a topic.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        function: Callable[..., object],
+        *,
+        queue: str,
+        module: str,
+        run: Callable[[Call], object] | None = None,
+    ) -> None:
+        self.name = name
+        self.function = function
+        self.queue = queue
+        self.topic = topic_of(queue)
+        self.run = run or (lambda call: function(*call.args, **call.kwargs))
+        self.is_replaced = False
+        loaded = sys.modules.get(function.__module__)
+        self.load = getattr(loaded, "__spec__", None) or loaded
+        """Another object for each time that the function's module is loaded."""
+        self._module = module
+        self._application: str | None = None
+
+    @property
+    def application(self) -> str:
+        """Found on first use, when the program has set its environment. Raises ConfigurationError."""
+        if self._application is None:
+            self._application = application_of(self._module)
+        return self._application
+
+    def check_current(self) -> None:
+        if self.is_replaced:
+            raise ValueError(_shared_name(self.name))
 
 
 class Registry:
-    """`topics` has those of the tasks' queues, which a worker reads by default."""
+    """A test may define its task again for each run, so a second definition is no error by itself."""
 
     def __init__(self) -> None:
-        self.topics: set[str] = set()
-        self._entries: dict[str, _Entry] = {}
+        self._entries: dict[str, list[Entry]] = {}
+        """Those of a name have the same function, in different queues."""
+        self._shared_names: set[str] = set()
 
     def __len__(self) -> int:
         return len(self._entries)
 
-    def add(self, name: str, function: Callable[..., object], *, origin: str) -> None:
-        """`origin` is the path of the user's function. A module that is loaded again may register it again.
+    def add(self, entry: Entry) -> None:
+        """Raises ValueError if a function with another path has the name."""
+        known = self._entries.setdefault(entry.name, [])
+        if known and known[0].function is not entry.function:
+            if (earlier := path_of(known[0].function)) != (path := path_of(entry.function)):
+                raise ValueError(f"{earlier} and {path} cannot both be the task {entry.name!r}")
+            if known[0].load is entry.load:
+                self._shared_names.add(entry.name)
+                for each in known:
+                    each.is_replaced = True
+            known.clear()
+        known.append(entry)
 
-        Raises:
-            ValueError: another function has the name.
-        """
-        if (known := self._entries.get(name)) is not None and known.origin != origin:
-            raise ValueError(f"{known.origin} and {origin} cannot both be the task {name!r}")
-        self._entries[name] = _Entry(function, origin)
+    def find(self, name: str) -> Entry | None:
+        known = self._entries.get(name)
+        return known[-1] if known else None
 
-    def add_queue(self, queue: str) -> None:
-        self.topics.add(topic_of(queue))
+    def queues(self) -> dict[str, set[str]]:
+        """The applications that use each queue's topic. Raises ConfigurationError."""
+        found: dict[str, set[str]] = {}
+        for known in self._entries.values():
+            for each in known:
+                found.setdefault(each.topic, set()).add(each.application)
+        return found
 
-    def find(self, name: str) -> Callable[..., object] | None:
-        entry = self._entries.get(name)
-        return None if entry is None else entry.function
+    def check(self) -> None:
+        """Raises ConfigurationError if a job's name would not tell which function it is for."""
+        if self._shared_names:
+            raise ConfigurationError(_shared_name(min(self._shared_names)))
 
 
 REGISTRY: Final = Registry()
 
 
 def path_of(function: Callable[..., object]) -> str:
-    """MODULE.FUNCTION. A script's function gets the path under which a worker imports it."""
-    module = function.__module__
-    if module in _MAIN:
-        main = sys.modules[module]
-        if main.__spec__ is not None:
-            module = main.__spec__.name
-        elif file := getattr(main, "__file__", None):
-            module = os.path.splitext(os.path.basename(file))[0]
-    return f"{module}.{function.__qualname__}"
+    """MODULE.FUNCTION."""
+    return f"{import_name(function.__module__)}.{function.__qualname__}"
+
+
+def _shared_name(name: str) -> str:
+    return f"several functions are defined as the task {name!r}: give each its own with @task(name=...)"

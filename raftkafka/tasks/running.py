@@ -1,21 +1,24 @@
 """Runs the task that a record names. Layer 5.
 
-Invariant: a job whose task is unknown waits for a worker that knows it, as during a rolling deploy.
+Invariant: a job that this worker cannot run as it was meant waits for one that can, as during a rolling deploy.
 """
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Iterator
-from contextlib import contextmanager
+from collections.abc import Awaitable
 from contextvars import ContextVar
-from inspect import isawaitable
+from inspect import isawaitable, signature, unwrap
+from traceback import walk_tb
+from types import TracebackType
 from typing import Final, NamedTuple
 
 from raftkafka.client.retry_later import RetryLater
+from raftkafka.client.share.verdicts import failure_of
 from raftkafka.client.types import ShareRecord
-from raftkafka.tasks.calls import call_in
-from raftkafka.tasks.registry import REGISTRY
+from raftkafka.model.topics import NAME_MAX_CHARS
+from raftkafka.tasks.calls import Call, call_in
+from raftkafka.tasks.registry import REGISTRY, Entry
 
 _log = logging.getLogger("raftkafka.tasks")
 
@@ -47,27 +50,62 @@ def current_job() -> RunningJob:
 def run_job(record: ShareRecord) -> object:
     """The handler of a worker for tasks. It runs in a thread, and returns the work of an async task to the event loop."""
     call = call_in(record.value)
-    function = REGISTRY.find(call.task)
-    if function is None:
-        wait_s = min(UNKNOWN_FIRST_S << min(record.attempt - 1, UNKNOWN_ATTEMPTS), UNKNOWN_MAX_S)
-        unknown = LookupError(f"this worker has not imported a task named {call.task!r}")
-        _log.warning("%s, so job %r is left for another one", unknown, call.id)
-        raise RetryLater(wait_s, attempts=UNKNOWN_ATTEMPTS) from unknown
-    job = RunningJob(call.id, call.task, record.attempt)
-    with _as_current(job):
-        result = function(*call.args, **call.kwargs)
-    return _finish(job, result) if isawaitable(result) else result
+    entry = REGISTRY.find(call.task)
+    if entry is None:
+        raise _for_another_worker(call, record, f"has not imported a task named {call.task[:NAME_MAX_CHARS]!r}")
+    if call.application not in (None, entry.application):
+        why = f"belongs to the application {entry.application!r}, and not to {str(call.application)[:NAME_MAX_CHARS]!r}"
+        raise _for_another_worker(call, record, why)
+    with _Attempt(call, entry, record):
+        result = entry.run(call)
+    return _finish(_Attempt(call, entry, record), result) if isawaitable(result) else result
 
 
-async def _finish(job: RunningJob, work: Awaitable[object]) -> object:
-    with _as_current(job):
+def describe_job(record: ShareRecord) -> str:
+    """For the lines about a job's failures. Raises RejectRecord."""
+    return str(call_in(record.value))
+
+
+async def _finish(attempt: _Attempt, work: Awaitable[object]) -> object:
+    with attempt:
         return await work
 
 
-@contextmanager
-def _as_current(job: RunningJob) -> Iterator[None]:
-    token = _JOB.set(job)
+class _Attempt:
+    """Within its block, the job is the current one."""
+
+    def __init__(self, call: Call, entry: Entry, record: ShareRecord) -> None:
+        self._call = call
+        self._entry = entry
+        self._record = record
+
+    def __enter__(self) -> None:
+        self._token = _JOB.set(RunningJob(self._call.id, self._call.task, self._record.attempt))
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        _JOB.reset(self._token)
+        if isinstance(error, TypeError) and _is_misfit(self._call, self._entry, trace):
+            why = f"has a version of the task that does not take the arguments ({failure_of(error).text})"
+            raise _for_another_worker(self._call, self._record, why)
+
+
+def _is_misfit(call: Call, entry: Entry, trace: TracebackType | None) -> bool:
+    """Whether a TypeError is that of the call itself. Binding each job first would slow down those that fit."""
+    function = unwrap(entry.function)
+    if any(frame.f_code is getattr(function, "__code__", None) for frame, _ in walk_tb(trace)):
+        return False
     try:
-        yield
-    finally:
-        _JOB.reset(token)
+        signature(function).bind(*call.args, **call.kwargs)
+    except TypeError:
+        return True
+    return False
+
+
+def _for_another_worker(call: Call, record: ShareRecord, why: str) -> RetryLater:
+    _log.warning("this worker %s, so %s is left for another one", why, call)
+    wait_s = min(UNKNOWN_FIRST_S << min(record.attempt - 1, UNKNOWN_ATTEMPTS), UNKNOWN_MAX_S)
+    retry = RetryLater(wait_s, attempts=UNKNOWN_ATTEMPTS)
+    retry.__cause__ = LookupError(f"this worker {why}")
+    return retry

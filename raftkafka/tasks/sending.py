@@ -1,16 +1,33 @@
-"""Sends a job to its queue in the cluster, or to the `InMemoryQueue` of a test. Layer 5."""
+"""Sends jobs to their queue in the cluster, or to the `InMemoryQueue` of a test. Layer 5.
+
+Invariant: a job is sent only to a queue that this process has opened, so that its topic keeps it.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import asyncio
+import os
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from datetime import datetime
-from typing import Final, NamedTuple
+from functools import partial
+from typing import Any, Final, NamedTuple
+from uuid import uuid4
+from weakref import WeakKeyDictionary
 
+from raftkafka.client.producer.blocking import BlockingProducer
 from raftkafka.client.producer.due_times import Delay
+from raftkafka.client.producer.receipt import Receipt
 from raftkafka.client.types import RecordMetadata
-from raftkafka.tasks.calls import Call, topic_of
-from raftkafka.tasks.connection import shared_producer
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.tasks.calls import DEFAULT_GROUP, Call, topic_of
+from raftkafka.tasks.connection import client_settings, shared_producer
+
+ENQUEUE_TIMEOUT_S: Final = 15.0
+"""It outlasts a failover, and ends before a web server gives its request up."""
+OPEN_FOR_S: Final = 600.0
+"""A queue is opened again after this time: if it was deleted, a send has created it with the default retention."""
 
 Diversion = Callable[[str, bytes, Delay | None, datetime | None], RecordMetadata]
 """Takes the topic, the value, `delay` and `at` of a job in place of the cluster."""
@@ -28,11 +45,111 @@ class Enqueued(NamedTuple):
     offset: int
 
 
-def send(call: Call, queue: str, *, delay: Delay | None = None, at: datetime | None = None) -> Future[RecordMetadata]:
-    """The future is resolved when the job is stored. Raises as `Call.encoded` and `BlockingProducer.send` do."""
-    topic, value = topic_of(queue), call.encoded()
-    if not DIVERSIONS:
-        return shared_producer().send(topic, value, delay=delay, at=at)
-    stored: Future[RecordMetadata] = Future()
-    stored.set_result(DIVERSIONS[-1](topic, value, delay, at))
-    return stored
+class _Opening(NamedTuple):
+    """A forked child does not get the outcome of its parent's attempt."""
+
+    outcome: Future[None]
+    pid: int
+    until: float
+
+
+_openings: Final[WeakKeyDictionary[BlockingProducer, dict[tuple[str, str], _Opening]]] = WeakKeyDictionary()
+
+
+def new_call(task: str, args: Sequence[Any], kwargs: Mapping[str, Any], application: str) -> Call:
+    return Call(str(uuid4()), task, args, kwargs, application, time.time_ns() // 1_000_000)
+
+
+class Sending:
+    """Of the jobs of one task. They are all encoded at once, so none is sent if one of them is wrong.
+
+    Its calls raise as `Task.enqueue` does. The timeout begins again with each job that is confirmed.
+    """
+
+    def __init__(
+        self,
+        calls: Sequence[Call],
+        queue: str,
+        *,
+        delay: Delay | None = None,
+        at: datetime | None = None,
+        timeout_s: float = ENQUEUE_TIMEOUT_S,
+    ) -> None:
+        self._topic = topic_of(queue)
+        self._calls = calls
+        self._values = [each.encoded() for each in calls]
+        self._delay = delay
+        self._at = at
+        self._timeout_s = timeout_s
+        self._enqueued: list[Enqueued] = []
+
+    def wait(self) -> list[Enqueued]:
+        for future in self._futures():
+            try:
+                future.result(self._timeout_s)
+            except TimeoutError:
+                raise self._timed_out(future) from None
+        return self._enqueued
+
+    async def await_all(self) -> list[Enqueued]:
+        for future in self._futures():
+            try:
+                if not future.done():
+                    await asyncio.wait_for(asyncio.wrap_future(future), self._timeout_s)
+            except TimeoutError:
+                raise self._timed_out(future) from None
+        return self._enqueued
+
+    def _futures(self) -> Iterator[Future[Any]]:
+        """The caller waits for each before it takes the next."""
+        if DIVERSIONS:
+            stored = [DIVERSIONS[-1](self._topic, each, self._delay, self._at) for each in self._values]
+        else:
+            producer, stored = shared_producer(), []
+            if self._calls:
+                yield (opening := _opening(producer, self._topic, self._calls[0]))
+                opening.result()
+            for sent in [producer.send(self._topic, each, delay=self._delay, at=self._at) for each in self._values]:
+                yield sent
+                stored.append(sent.result())
+        self._enqueued = [
+            Enqueued(call.id, each.topic, each.partition, each.offset)
+            for call, each in zip(self._calls, stored, strict=True)
+        ]
+
+    def _timed_out(self, future: Future[Any]) -> ApiError:
+        outcome = "the job may still be stored" if isinstance(future, Receipt) else "nothing was enqueued"
+        text = f"the cluster has not responded within {self._timeout_s:g} s (enqueue_timeout): {outcome}"
+        return ApiError(ErrorCode.REQUEST_TIMED_OUT, text)
+
+
+def _opening(producer: BlockingProducer, topic: str, call: Call) -> Future[None]:
+    """All threads share one attempt. One that has failed is repeated."""
+    openings, key = _openings.setdefault(producer, {}), (topic, call.application or "")
+    last, now = openings.get(key), time.monotonic()
+    if last is not None and now < last.until:
+        is_usable = last.outcome.exception() is None if last.outcome.done() else last.pid == os.getpid()
+        if is_usable:
+            return last.outcome
+    from raftkafka.tasks.queues import check_known
+
+    check_known(key[1], producer._bootstrap)
+    outcome = producer._run_beside(partial(_open, client_settings(), *key))
+    openings[key] = _Opening(outcome, os.getpid(), now + OPEN_FOR_S)
+    return outcome
+
+
+async def _open(settings: dict[str, Any], topic: str, application: str) -> None:
+    """After a refusal, the send either works or says what is missing. The worker reports what it cannot set up."""
+    from raftkafka.client.admin.admin import Admin
+    from raftkafka.model.queues import GROUPS_CONFIG
+    from raftkafka.tasks.queues import Queue
+
+    async with Admin(default_api_timeout_ms=round(ENQUEUE_TIMEOUT_S * 1000), **settings) as admin:
+        queue = Queue(admin, topic, DEFAULT_GROUP, application)
+        try:
+            if not await queue.create() and (own := await queue.claim()) is not None and GROUPS_CONFIG not in own:
+                await queue.keep(own)
+        except ApiError as error:
+            if error.code not in (ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.CLUSTER_AUTHORIZATION_FAILED):
+                raise

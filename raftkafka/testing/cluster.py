@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import os
 import shutil
+import sys
 import tempfile
 from asyncio.tasks import sleep
 from collections.abc import Iterable, Mapping
@@ -151,6 +152,8 @@ class Cluster:
 
     async def wait_until_consumed(self, topic: str, group: str, *, timeout: float = WAIT_S) -> None:
         """Wait until the group has committed every record of the topic or, in a share group, has finished it.
+
+        That includes the retries and redriven records that have arrived in the group's retry topic.
 
         Raises:
             WaitTimeoutError: after `timeout` seconds.
@@ -420,6 +423,8 @@ class Cluster:
 
     async def _end(self) -> None:
         """Kill the nodes: a clean shutdown would only take longer."""
+        if (connection := sys.modules.get("raftkafka.tasks.connection")) is not None and self._ports:
+            connection.release_producers(self.bootstrap)
         async with self._turn:
             try:
                 await self._services.aclose()

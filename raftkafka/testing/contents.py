@@ -28,6 +28,7 @@ from raftkafka.client import (
     TopicPartition,
 )
 from raftkafka.client.connection.pool import Connect
+from raftkafka.client.retry_topics import retry_topic
 from raftkafka.model.errors import ErrorCode
 from raftkafka.testing.errors import ClusterError, MissingTopicWarning, WaitTimeoutError, check_type, warn
 from raftkafka.testing.properties import OWN_CLIENT_ID
@@ -106,7 +107,7 @@ class Contents:
         by_place = {
             TopicPartition(*place): list(found)
             for place, found in groupby(
-                sorted(records, key=attrgetter("partition", "offset")), key=lambda each: each[:2]
+                sorted(records, key=attrgetter("topic", "partition", "offset")), key=lambda each: each[:2]
             )
         }
         described = await admin.describe_share_partitions(group, by_place) if by_place else {}
@@ -130,8 +131,9 @@ class Contents:
                 is_shared = (await admin.describe_share_groups([group]))[0].state != "Dead"
                 committed = {} if is_shared else await _committed(admin, group)
                 partitions = await _partitions(admin, topic)
-                for each in await _read_to_end(consumer, partitions):
-                    targets[TopicPartition(topic, each.partition)] = each.offset + 1
+                retries = await _partitions(admin, retry_topic(group, topic)) if is_shared else []
+                for each in await _read_to_end(consumer, [*partitions, *retries]):
+                    targets[TopicPartition(each.topic, each.partition)] = each.offset + 1
                     records.append(each._replace(key=None, value=None, headers=()))
                 if is_shared:
                     behind = _unfinished(await self._with_states(admin, group, records))

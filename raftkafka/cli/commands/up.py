@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
-from raftkafka.cli.cluster_choice import VARIABLES
 from raftkafka.cli.conflicts import was_typed
 from raftkafka.compiled.status import status as compiled_status
+from raftkafka.operations.cluster_variables import VARIABLES
 from raftkafka.terminal.output import line, say
 
 if TYPE_CHECKING:

@@ -1,4 +1,4 @@
-"""Sends a share group's dead letters back to the partitions of their records. Layer 3.
+"""Sends a share group's dead letters back to it, through its retry topics. Layer 3.
 
 Invariant: the stored progress passes a letter only after its record is acknowledged, or the letter is reported as
 skipped. A run that is killed therefore repeats at most one page of letters, and loses none. A page is sent only in
@@ -14,6 +14,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from raftkafka.client.admin.redrive_records import origin_in
 from raftkafka.client.types import RecordMetadata, TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.frozen import frozen
@@ -21,8 +22,8 @@ from raftkafka.record.build import estimated_size
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.dead_letters import DeadLetter
-    from raftkafka.client.admin.redrive_compaction import Compaction
     from raftkafka.client.admin.redrive_records import FailedRecords, Outgoing
+    from raftkafka.client.admin.redrive_targets import Targets
     from raftkafka.client.admin.redrive_turns import Turns
     from raftkafka.client.admin.waiting_letters import Page, WaitingLetters
     from raftkafka.client.producer.producer import Producer
@@ -30,7 +31,6 @@ if TYPE_CHECKING:
 _log = logging.getLogger("raftkafka.client")
 
 FLIGHT_BYTES: Final = 1 << 20
-RECORD_BYTES_MAX: Final = 100 << 20
 SKIPPED_MAX: Final = 1_000
 REMEMBERED_MAX: Final = 100_000
 """A run recognises a repeated letter among this many."""
@@ -43,7 +43,7 @@ _UNFIT: Final = frozenset(
         ErrorCode.INVALID_TOPIC_EXCEPTION,
     }
 )
-"""The partition refuses this record, so it must not keep the letters behind it waiting."""
+"""The retry topic refuses this record, so it must not keep the letters behind it waiting."""
 
 
 @frozen
@@ -60,13 +60,11 @@ class SkippedLetter:
 
 @frozen
 class Redriven:
-    """A redrive's result. `sent` counts records by partition. `skipped` has the first 1,000 of `skipped_count` letters.
+    """A redrive's result. `sent` counts records by their first partition, and `retry_topics` has where they went.
 
+    `skipped` has the first 1,000 of `skipped_count` letters.
     `repeated` letters named a record that the run had already sent. `ends` are the offsets in `topic`, by partition,
     at which the run stops. `is_complete` is false if its limit stopped it earlier.
-
-    `outdated` of the skipped letters would have set a key of a compacted topic back. `unchecked` is always
-    empty: a run that cannot check a topic fails.
     """
 
     topic: str
@@ -76,8 +74,7 @@ class Redriven:
     repeated: int
     ends: Mapping[int, int]
     is_complete: bool
-    outdated: int = 0
-    unchecked: tuple[str, ...] = ()
+    retry_topics: tuple[str, ...]
 
 
 class Sending(NamedTuple):
@@ -88,27 +85,26 @@ class Sending(NamedTuple):
 
 
 class Redrive:
-    """One run. Without `sending`, it is a dry run. Without `compaction`, it overwrites newer values."""
+    """One run. Without `sending`, it is a dry run."""
 
     def __init__(
         self,
         *,
         waiting: WaitingLetters,
         records: FailedRecords,
-        compaction: Compaction | None,
+        targets: Targets,
         sending: Sending | None,
         on_skipped: Callable[[SkippedLetter], None] | None,
     ) -> None:
         self._waiting = waiting
         self._records = records
-        self._compaction = compaction
+        self._targets = targets
         self._sending = sending
         self._on_skipped = on_skipped or (lambda skipped: _log.warning("%s", skipped))
         self._seen: set[tuple[TopicPartition | None, int | None, str | None]] = set()
         self._sent: Counter[TopicPartition] = Counter()
         self._skipped: list[SkippedLetter] = []
         self._skipped_count = 0
-        self._outdated = 0
         self._repeated = 0
         self._passed: dict[TopicPartition, int] = {}
         """The progress of the current page, which is not stored yet."""
@@ -131,7 +127,7 @@ class Redrive:
             repeated=self._repeated,
             ends={place.partition: end for place, end in waiting.ends.items()},
             is_complete=waiting.is_complete,
-            outdated=self._outdated,
+            retry_topics=tuple(sorted({self._targets.name(each.topic) for each in self._sent})),
         )
 
     async def _step_in_turn(self, page: Page, turns: Turns) -> None:
@@ -155,8 +151,8 @@ class Redrive:
         flight: list[Outgoing] = []
         size = 0
         for letter in page.letters:
-            topic = None if letter.source is None else letter.source.topic
-            if flight and (size >= FLIGHT_BYTES or topic != flight[0].target.topic):
+            origin = origin_in(self._waiting.group_id, letter)
+            if flight and (size >= FLIGHT_BYTES or origin is None or origin.topic != flight[0].origin.topic):
                 await self._fly(flight, {page.partition: letter.offset})
                 flight, size = [], 0
             if not flight:
@@ -167,16 +163,13 @@ class Redrive:
         await self._fly(flight, {page.partition: page.next_offset})
 
     async def _fly(self, flight: list[Outgoing], passed: dict[TopicPartition, int]) -> None:
-        objections = [None] * len(flight) if self._compaction is None else await self._compaction.objections(flight)
-        if flight and self._sending is not None:
-            await self._sending.turns.confirm()
+        if flight:
+            await self._targets.prepare(flight[0].origin.topic, creates=self._sending is not None)
+            if self._sending is not None:
+                await self._sending.turns.confirm()
 
         async def send() -> None:
-            await self._send([each for each, objection in zip(flight, objections, strict=True) if objection is None])
-            for each, objection in zip(flight, objections, strict=True):
-                if objection is not None:
-                    self._outdated += 1
-                    self._skip(each.letter, objection)
+            await self._send(flight)
             self._passed = passed
 
         await _to_the_end(send())
@@ -201,21 +194,19 @@ class Redrive:
         outcomes = await asyncio.gather(*[self._produce(each) for each in flight], return_exceptions=True)
         for each, outcome in zip(flight, outcomes, strict=True):
             if not isinstance(outcome, BaseException):
-                self._sent[each.target] += 1
+                self._sent[TopicPartition(each.origin.topic, each.origin.partition)] += 1
             elif not isinstance(outcome, ApiError) or outcome.code not in _UNFIT:
                 raise outcome
             elif len(flight) > 1:
                 await self._send([each])
             else:
-                self._skip(each.letter, f"{each.target} refuses the record: {outcome}")
+                self._skip(each.letter, f"{self._targets.name(each.origin.topic)} refuses the record: {outcome}")
 
     async def _produce(self, each: Outgoing) -> RecordMetadata | None:
         if self._sending is None:
             return None
-        topic, partition = each.target
-        return await self._sending.producer.send(
-            topic, each.value, key=each.key, partition=partition, headers=each.headers
-        )
+        topic, headers = self._targets.name(each.origin.topic), each.origin.put_in(each.headers)
+        return await self._sending.producer.send(topic, each.value, key=each.key, headers=headers)
 
     def _skip(self, letter: DeadLetter, reason: str) -> None:
         skipped = SkippedLetter(partition=letter.partition, offset=letter.offset, reason=reason)

@@ -5,29 +5,36 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from raftkafka.client.admin.dead_letters import DeadLetter, LogReader, plain_headers
+from raftkafka.client.retry_topics import Origin, origin_of
 from raftkafka.client.types import Headers, TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.record.iterate import Record
 
 if TYPE_CHECKING:
-    from raftkafka.client.admin.redrive_calls import RedriveCalls
+    from raftkafka.client.admin.admin_calls import AdminCalls
 
 
 class Outgoing(NamedTuple):
-    """A record that was at `offset` of `target`. `is_of_this_topic` is false if the topic was created again since."""
+    """The record that a `letter` stands for."""
 
     letter: DeadLetter
-    target: TopicPartition
-    offset: int
-    is_of_this_topic: bool
+    origin: Origin
     key: bytes | None
     value: bytes | None
     headers: Headers
 
 
+def origin_in(group_id: str, letter: DeadLetter) -> Origin | None:
+    """Where the letter's job began. Its record may be a copy in a retry topic."""
+    if letter.source is None or letter.source_offset is None:
+        return None
+    return origin_of(group_id, Origin(*letter.source, letter.source_offset), letter.headers)
+
+
 class FailedRecords:
-    def __init__(self, admin: RedriveCalls, reader: LogReader) -> None:
+    def __init__(self, admin: AdminCalls, reader: LogReader, group_id: str) -> None:
+        self._group_id = group_id
         self._admin = admin
         self._reader = reader
         self._topics: dict[str, TopicMetadata | None] = {}
@@ -35,29 +42,27 @@ class FailedRecords:
 
     async def record_of(self, letter: DeadLetter) -> Outgoing | str:
         """The record, or why there is none."""
-        source, offset = letter.source, letter.source_offset
-        if source is None or offset is None:
+        source, offset, origin = letter.source, letter.source_offset, origin_in(self._group_id, letter)
+        if source is None or offset is None or origin is None:
             return "its headers do not name a topic, a partition and an offset"
-        topic = await self._topic(source.topic)
-        if topic is None or source.partition >= len(topic.partitions):
-            return f"the partition {source} does not exist"
-        is_of_this_topic = letter.source_topic_id in (None, topic.topic_id.hex())
+        first = await self._topic(origin.topic)
+        if first is None or origin.partition >= len(first.partitions):
+            return f"the partition {origin.topic}-{origin.partition} does not exist"
         if letter.has_copy:
             headers = letter.headers
             if letter.source_topic_id is None and not headers:
                 headers = await self._original_headers(letter, source, offset)
-            return Outgoing(letter, source, offset, is_of_this_topic, letter.key, letter.value, headers)
-        if not is_of_this_topic:
-            return f"it has no copy, and the topic {source.topic} was deleted and created again"
+            return Outgoing(letter, origin, letter.key, letter.value, headers)
+        topic = await self._topic(source.topic)
+        if topic is None or letter.source_topic_id not in (None, topic.topic_id.hex()):
+            return f"it has no copy, and the topic {source.topic} was deleted or created again"
         try:
             record = await self._reader.record_at(source, offset)
         except CorruptionError as error:
             return f"it has no copy, and offset {offset} of {source} cannot be read: {error}"
         if record is None:
             return f"it has no copy, and {source} no longer has offset {offset}"
-        return Outgoing(
-            letter, source, offset, is_of_this_topic, record.key, record.value, plain_headers(record.headers)
-        )
+        return Outgoing(letter, origin, record.key, record.value, plain_headers(record.headers))
 
     async def _original_headers(self, letter: DeadLetter, source: TopicPartition, offset: int) -> Headers:
         """Kafka's copy lacks them, so they come from the record if it can still be read."""

@@ -15,11 +15,11 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.types import TopicPartition
 
 if TYPE_CHECKING:
+    from raftkafka.client.admin.admin_calls import AdminCalls
     from raftkafka.client.admin.dead_letters import DeadLetter
     from raftkafka.client.admin.group_descriptions import GroupDescription
     from raftkafka.client.admin.offset_resets import OffsetReset
     from raftkafka.client.admin.redrive import Redriven, SkippedLetter
-    from raftkafka.client.admin.redrive_calls import RedriveCalls
     from raftkafka.client.admin.share_groups import ShareGroups, ShareOffset
     from raftkafka.client.admin.waiting_letters import WaitingLetters
     from raftkafka.client.portions import Portions
@@ -127,16 +127,13 @@ class ShareAdministration:
         on_skipped: Callable[[SkippedLetter], None] | None = None,
         scan_limit: int | None = None,
         until: Mapping[int, int] | None = None,
-        overwrite_newer: bool = False,
     ) -> Redriven:
-        """Produce the records of the group's dead letters to their partitions again. Every group there gets them.
+        """Produce the records of the group's dead letters to its retry topics, so that only this group gets them again.
 
         A run continues where the last one ended, and stops at the letters that were the last when it began. Its progress
         is stored in the share group `GROUP.redrive`. While another run is sending, this one waits for up to
         `default_api_timeout_ms`. `topic` and `scan_limit` are as in `list_dead_letters`, but a `topic` that is not the
         group's is first searched for a letter of the group. To continue a limited run, pass its `ends` as `until`.
-
-        In a compacted topic, a record is sent only if it is still the last of its key, unless `overwrite_newer` is set.
 
         A letter that cannot be sent back, for example because its record is gone, is passed to `on_skipped` (by default
         it is logged), and later runs do not try it again. `default_api_timeout_ms` limits each step, not the run.
@@ -144,11 +141,13 @@ class ShareAdministration:
         Raises:
             ApiError: as `list_dead_letters`, or a right is missing, or a broker does not respond. NON_EMPTY_GROUP if
                 another run keeps sending. The next run continues. INVALID_CONFIG or GROUP_ID_NOT_FOUND if `topic` and
-                the group do not belong together.
+                the group do not belong together. INVALID_REQUEST if its members do not subscribe to a retry topic.
         """
-        from raftkafka.client.admin.redrive import RECORD_BYTES_MAX, Redrive, Sending
-        from raftkafka.client.admin.redrive_compaction import BatchReader, Compaction
+        from raftkafka.client.admin.dead_letters import LogReader
+        from raftkafka.client.admin.job_topics import COPY_MAX_BYTES
+        from raftkafka.client.admin.redrive import Redrive, Sending
         from raftkafka.client.admin.redrive_records import FailedRecords
+        from raftkafka.client.admin.redrive_targets import Targets
         from raftkafka.client.admin.redrive_turns import Turns
         from raftkafka.client.producer.producer import Producer
 
@@ -158,8 +157,8 @@ class ShareAdministration:
         timeout_ms = round(self._timeout_s * 1000)
         producer = Producer(
             [f"[{each.host}]:{each.port}" for each in self._bootstrap],
-            max_request_size=RECORD_BYTES_MAX,
-            buffer_memory=2 * RECORD_BYTES_MAX,
+            max_request_size=COPY_MAX_BYTES,
+            buffer_memory=2 * COPY_MAX_BYTES,
             delivery_timeout_ms=timeout_ms,
             request_timeout_ms=timeout_ms // 2 + 1,
             max_block_ms=timeout_ms,
@@ -167,12 +166,12 @@ class ShareAdministration:
             busy_poll_us=0,
             connect=self._connect,
         )
-        admin, reader = cast("RedriveCalls", self), BatchReader(self._router, self._timeout_s, portions=self._portions)
+        admin, reader = cast("AdminCalls", self), LogReader(self._router, self._timeout_s, portions=self._portions)
         turns = Turns(group_id, waiting.topic, router=self._router, random=self._random, timeout_s=self._timeout_s)
         redrive = Redrive(
             waiting=waiting,
-            records=FailedRecords(admin, reader),
-            compaction=None if overwrite_newer else Compaction(admin, waiting, reader, scan_limit),
+            records=FailedRecords(admin, reader, group_id),
+            targets=Targets(admin, group_id),
             sending=None if dry_run else Sending(producer, turns),
             on_skipped=on_skipped,
         )
@@ -190,6 +189,6 @@ class ShareAdministration:
         from raftkafka.client.admin.waiting_letters import WaitingLetters
 
         reader = LogReader(self._router, self._timeout_s, portions=self._portions, needs_all_headers=needs_all_headers)
-        waiting = WaitingLetters(cast("RedriveCalls", self), reader, group_id)
+        waiting = WaitingLetters(cast("AdminCalls", self), reader, group_id)
         await waiting.open(topic, until)
         return waiting

@@ -21,7 +21,7 @@ from raftkafka.model.slices import sliced_rows
 from raftkafka.record.iterate import Record
 
 if TYPE_CHECKING:
-    from raftkafka.client.admin.redrive_calls import RedriveCalls
+    from raftkafka.client.admin.admin_calls import AdminCalls
 
 TOPIC_CONFIG: Final = "errors.deadletterqueue.topic.name"
 
@@ -41,7 +41,7 @@ class Page(NamedTuple):
 class WaitingLetters:
     """Unsent dead letters. `starts` and `ends` are the offsets between which letters wait. `pages` moves the starts."""
 
-    def __init__(self, admin: RedriveCalls, reader: LogReader, group_id: str) -> None:
+    def __init__(self, admin: AdminCalls, reader: LogReader, group_id: str) -> None:
         self.group_id = group_id
         self.topic = ""
         self.starts: dict[TopicPartition, int] = {}
@@ -98,11 +98,6 @@ class WaitingLetters:
         if configured is not None:
             raise ApiError(ErrorCode.INVALID_CONFIG, f"{missing}, which has no dead-letter topic")
         self.starts |= self.ends  # the names may be right, but there is nothing to send or to store
-
-    def after(self, letter: DeadLetter) -> WaitingLetters:
-        """The letters that follow this one in its partition. Reading them does not move `starts`."""
-        place = letter.partition
-        return self._between({place: letter.offset + 1}, {place: self.ends[place]})
 
     def without_passed(self, page: Page, progress: int) -> Page:
         """Leave out what another run has passed, of this page and of the next ones."""

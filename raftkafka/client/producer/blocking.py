@@ -10,7 +10,7 @@ import codecs
 import sys
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from concurrent.futures import Future
 from datetime import datetime
 from functools import partial
@@ -18,6 +18,7 @@ from types import TracebackType
 from typing import Any, Final, Self
 from weakref import finalize
 
+from raftkafka.client.connection.address import parse_bootstrap
 from raftkafka.client.producer.due_times import Delay
 from raftkafka.client.producer.forks import PROCESS, is_daemon_process, is_uwsgi_master, report_at_end
 from raftkafka.client.producer.log_relay import HANDLED_LINE, Line, Subject
@@ -49,6 +50,7 @@ class BlockingProducer:
         # Polling would keep the GIL from the program's own threads.
         self._new_producer = partial(Producer, bootstrap_servers, **{"busy_poll_us": 0, **settings})
         self._new_producer()  # wrong settings fail here, and not at the first send
+        self._bootstrap = parse_bootstrap(bootstrap_servers)
         codecs.lookup("idna")  # a fork must not find the thread of a name lookup in the middle of this import
         self._lock = threading.RLock()
         self._thread: ProducerThread | None = None
@@ -185,6 +187,19 @@ class BlockingProducer:
             thread = self._new_thread()
             try:
                 return thread.send(topic, partition, given, subject=_RECORD, timeout_s=None)
+            finally:
+                thread.stop(is_orderly=False)
+
+    def _run_beside(self, work: Callable[[], Coroutine[Any, Any, None]]) -> Future[None]:
+        """Run a coroutine on the producer's event loop, which works wherever a send does. It must end by itself."""
+        PROCESS.notice_fork()
+        if self._thread is not None or not is_uwsgi_master():
+            return (self._thread or self._start()).run(work)
+        with self._lock:
+            thread = self._new_thread()
+            try:
+                (done := thread.run(work)).exception()
+                return done
             finally:
                 thread.stop(is_orderly=False)
 

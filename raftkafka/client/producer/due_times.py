@@ -31,7 +31,7 @@ def due_ms_of(delay: Delay | None, at: datetime | None, now_ms: int) -> int:
         ValueError: both are given, `at` has no time zone, or the time does not fit the header.
     """
     if at is None:
-        due_ms = now_ms + _delay_ms(delay)
+        due_ms = now_ms + delay_ms(delay)
     elif delay is None:
         due_ms = _time_ms(at)
     else:
@@ -42,7 +42,8 @@ def due_ms_of(delay: Delay | None, at: datetime | None, now_ms: int) -> int:
     return due_ms
 
 
-def _delay_ms(delay: object) -> int:
+def delay_ms(delay: object) -> int:
+    """Rounded up. Raises TypeError or ValueError."""
     if isinstance(delay, timedelta):
         whole_ms, rest = divmod(delay, _MS)
         return whole_ms + bool(rest)
@@ -58,7 +59,7 @@ def _time_ms(at: object) -> int:
         raise TypeError(f"at must be a datetime, not {type(at).__name__}")
     if at.utcoffset() is None:
         raise ValueError(f"at={at} has no time zone: give it a tzinfo, such as datetime.UTC")
-    return _delay_ms(at - _EPOCH)
+    return delay_ms(at - _EPOCH)
 
 
 def checked_schedule(target: str) -> str:

@@ -218,6 +218,25 @@ class ProducerThread:
             self._submit(partial(self._flush, is_orderly=True))  # the record must not linger
             receipt.result()
 
+    def run(self, work: Callable[[], Coroutine[Any, Any, None]]) -> Future[None]:
+        """The future has the outcome of `work`, and cannot be cancelled."""
+        outcome: Future[None] = Future()
+        outcome.set_running_or_notify_cancel()
+
+        async def reported() -> None:
+            try:
+                await work()
+                outcome.set_result(None)
+            except Exception as error:  # noqa: BLE001 - the future passes it on
+                outcome.set_exception(error)
+
+        def ended(_: object) -> None:
+            if not outcome.done():
+                outcome.set_exception(NotRunningError("the producer was stopped"))
+
+        self._submit(reported).add_done_callback(ended)
+        return outcome
+
     def check_caller(self) -> None:
         if threading.current_thread() is self._thread:
             raise WrongThreadError("a callback of a record runs in the producer's thread, so it cannot wait for it")

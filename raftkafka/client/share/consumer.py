@@ -10,7 +10,6 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from functools import partial
 from inspect import iscoroutinefunction
 from operator import index
 from random import Random
@@ -28,12 +27,13 @@ from raftkafka.client.consumer.group.coordinator import Coordinator
 from raftkafka.client.consumer.group.subscription import checked_topics
 from raftkafka.client.handlers import check_handler, clean_forks
 from raftkafka.client.share.errors import AcknowledgementFailedError, AcknowledgementFailure
+from raftkafka.client.share.failure_log import Describe
 from raftkafka.client.share.fetcher import ShareFetcher
+from raftkafka.client.share.first_run import FirstRun
 from raftkafka.client.share.holdings import VERDICTS
 from raftkafka.client.share.later import LaterRetries
 from raftkafka.client.share.member import ShareMember
 from raftkafka.client.share.polls import Polls
-from raftkafka.client.share.rules_lookup import RulesLookup, warn_if_unconfigured
 from raftkafka.client.share.settings import REDELIVERY_DELAY_MS, CancelOverdue, ShareSettings
 from raftkafka.client.share.verdicts import Handler
 from raftkafka.client.share.workers import Running, Workers
@@ -54,7 +54,11 @@ class ShareConsumer:
 
     After `subscribe`, either `run` a handler, or `poll`, `acknowledge` and `commit`. A record is locked for this
     consumer until it is acknowledged, and the consumer renews the lock for up to `max_hold_ms`. Where the group starts,
-    its isolation level, its locks and its retries are configs of the group.
+    its isolation level, its locks and its retries are configs of the group. The consumer also reads the group's retry
+    topics, whose records come with the topic, partition and offset of their first record.
+
+    Unless `set_up_group` is false, the first `run` gives the group the configs of a worker that it lacks: it starts at
+    the earliest record, reads only committed ones, and has a back-off and dead letters.
 
     In `run`, a failed record waits `redelivery_delay_ms` after its first delivery, and twice as long after each further
     one, unless the group sets `share.retry.backoff.ms`. If the argument is left out, the record does not wait either
@@ -75,6 +79,7 @@ class ShareConsumer:
         max_hold_ms: int = 3_600_000,
         cancel_overdue: CancelOverdue = "except_last",
         redelivery_delay_ms: int = REDELIVERY_DELAY_MS,
+        set_up_group: bool = True,
         on_acknowledgement_failed: Callable[[AcknowledgementFailure], object] | None = None,
         fetch_min_bytes: int = 1,
         fetch_max_bytes: int = 52_428_800,
@@ -120,13 +125,14 @@ class ShareConsumer:
             request_timeout_s=request_timeout_ms / 1000,
             backoff=Backoff(first_s=retry_backoff_ms / 1000, max_s=retry_backoff_max_ms / 1000),
         )
-        connection = {
+        self._connection = {
             "bootstrap_servers": bootstrap_servers,
             "client_id": client_id,
             "connect": self._connect,
+            "random": self._random,
             **options,
         }
-        self._later = LaterRetries(group_id, self.subscription, connection)
+        self._first_run = FirstRun(self._settings, self._connection, is_done=not set_up_group)
         self._failures: list[AcknowledgementFailure] = []
         self._workers: Workers | None = None
         self._handlers = Running()
@@ -161,6 +167,7 @@ class ShareConsumer:
         self._member = ShareMember(
             router=router, coordinator=coordinator, fetcher=fetcher, settings=settings, member_id=member_id
         )
+        self._later = LaterRetries(settings.group_id, self._member, self._connection)
         self._polls = Polls(fetcher)
         self._running, self._stopping = True, None
         await router.start()
@@ -179,6 +186,7 @@ class ShareConsumer:
         try:
             await self._router.start()  # `asyncio.run` may have cancelled its task
             self._polls.stop()
+            await self._first_run.cancel()
             if self._workers is not None:
                 await self._workers.cancel()
             with suppress(TimeoutError):
@@ -230,12 +238,13 @@ class ShareConsumer:
 
     # With a handler
 
-    async def run(self, handler: Handler, *, concurrency: int = 1) -> None:
+    async def run(self, handler: Handler, *, concurrency: int = 1, describe: Describe | None = None) -> None:
         """Call `handler` with each record, up to `concurrency` times at once, until `drain`, `stop` or a cancellation.
 
         A record is accepted if the handler returns, rejected if it raises `RejectRecord`, and released for another
         delivery if it raises anything else. A rejection or a last failure is logged as an error, and its dead letter has
         the exception's type and text. After `RetryLater`, the record is accepted, and a copy of it comes after the delay.
+        `describe` returns a text for a record, such as an order's number, which the lines about its failures then have.
 
         A handler that is not a coroutine function runs in a thread. One that runs
         longer than both `max_hold_ms` and the lock duration is overdue: see `cancel_overdue`. Before `run` ends, it
@@ -252,20 +261,23 @@ class ShareConsumer:
             raise ValueError(f"concurrency is {concurrency}, but it must be at least 1")
         fetcher = self._fetcher
         workers = Workers(
-            self._router, fetcher, handler, concurrency=concurrency, running=self._handlers, later=self._later
+            self._router,
+            fetcher,
+            handler,
+            concurrency=concurrency,
+            running=self._handlers,
+            later=self._later,
+            describe=describe,
         )
         self._workers = workers
         is_first, self._has_run = not self._has_run, True
         if is_first and self._is_drained_early:
             workers.drain()
-        setup = RulesLookup(self._router, self._settings, partial(warn_if_unconfigured, self._settings.group_id))
         try:
-            if is_first:
-                setup.refresh()
+            await self._first_run.set_up(self._member, lambda: workers.is_draining)
             with clean_forks():
                 await workers.run()
         finally:
-            setup.stop()
             try:
                 if self._running:
                     await self._router.start()  # as in `_stop`
@@ -286,6 +298,7 @@ class ShareConsumer:
         self._is_drained_early = True  # first, because another thread may be starting the run
         if (workers := self._workers) is not None:
             workers.drain()
+            self._first_run.cancel_soon()
 
     async def _retreat(self) -> None:
         with suppress(TimeoutError):

@@ -1,35 +1,34 @@
-"""Carries out the `RetryLater` of a handler, through the schedule of a topic. Layer 3.
+"""Carries out the `RetryLater` of a handler, through the schedule of the group's retry topic. Layer 3.
 
-Invariant: a record is accepted only after its copy is acknowledged. A crash in between repeats the job, and loses none.
+Invariants: a record is accepted only after its copy is acknowledged. A crash in between repeats the job, and loses none.
+A copy never goes to the topic of its record.
 """
 
 from __future__ import annotations
 
-import logging
-from collections.abc import Callable, Collection
-from typing import TYPE_CHECKING, Any, Final
+import asyncio
+from typing import TYPE_CHECKING, Any
 
 from raftkafka.client.retry_header import retry_mark
 from raftkafka.client.retry_later import RetryLater, check_attempts, headers_of_copy
+from raftkafka.client.retry_topics import Origin, retry_topic, without_origin
+from raftkafka.client.share.member import ShareMember
 from raftkafka.client.types import ShareRecord
 from raftkafka.model.errors import ConfigurationError
 
 if TYPE_CHECKING:
     from raftkafka.client.producer.producer import Producer
 
-_log = logging.getLogger("raftkafka.client")
-
-COPY_MAX_BYTES: Final = 32 << 20
-"""A topic may allow larger records than a producer does by default."""
-
 
 class LaterRetries:
-    """`topics` returns the consumer's subscription, and `connection` has the arguments with which it reaches the cluster."""
+    """`connection` has the arguments with which the consumer reaches the cluster. Records come with their origin's place."""
 
-    def __init__(self, group: str, topics: Callable[[], Collection[str]], connection: dict[str, Any]) -> None:
+    def __init__(self, group: str, member: ShareMember, connection: dict[str, Any]) -> None:
         self._group = group
-        self._topics = topics
+        self._member = member
         self._connection = connection
+        self._providing = asyncio.Lock()
+        self._provided: set[str] = set()
         self._producer: Producer | None = None
         """Created on first use: most workers never write, and need no right to."""
 
@@ -46,14 +45,21 @@ class LaterRetries:
             RaftKafkaError: the copy may not be stored, so the job has failed.
         """
         check_attempts(record, retry)
-        topic = record.topic if retry.topic is None else retry.topic
-        if topic != record.topic and topic not in self._topics():
-            raise ConfigurationError(f"RetryLater names the topic {topic!r}, which this worker does not read")
-        headers = headers_of_copy(record, topic, self._group)
+        if retry.topic in (None, record.topic):
+            topic = await self._retry_topic(record.topic)
+            origin = Origin(record.topic, record.partition, record.offset)
+            headers = origin.put_in(headers_of_copy(record, record.topic, self._group))
+        elif retry.topic in self._member.topics:
+            topic = retry.topic
+            headers = without_origin(headers_of_copy(record, topic, self._group))
+        else:
+            raise ConfigurationError(f"RetryLater names the topic {retry.topic!r}, which this worker does not read")
         producer = await self._started_producer()
-        await producer.send_and_wait(topic, record.value, key=record.key, headers=headers, delay=retry.delay)
-        text = "%s-%d: attempt %d of offset %d has asked for a retry (delay=%s)"
-        _log.info(text, record.topic, record.partition, record.attempt, record.offset, retry.delay)
+        try:
+            await producer.send_and_wait(topic, record.value, key=record.key, headers=headers, delay=retry.delay)
+        except Exception:
+            self._provided.discard(record.topic)  # it may have been deleted
+            raise
 
     async def stop(self) -> None:
         """The jobs whose copies are still in flight were cancelled, and so are delivered again."""
@@ -61,11 +67,30 @@ class LaterRetries:
         if producer is not None:
             await producer.stop(flush=False)
 
+    async def _retry_topic(self, source: str) -> str:
+        from raftkafka.client.admin.admin import Admin
+        from raftkafka.client.admin.job_topics import provide_retry_topic
+
+        async with self._providing:
+            if source not in self._provided:
+                async with Admin(**self._connection) as admin:
+                    await provide_retry_topic(admin, self._group, source)
+                self._provided.add(source)
+                self._member.look_again()
+        return retry_topic(self._group, source)
+
     async def _started_producer(self) -> Producer:
+        from raftkafka.client.admin.job_topics import COPY_MAX_BYTES
         from raftkafka.client.producer.producer import Producer
 
         if self._producer is None:
-            self._producer = Producer(**self._connection, max_request_size=COPY_MAX_BYTES, busy_poll_us=0)
+            self._producer = Producer(
+                **self._connection,
+                max_request_size=COPY_MAX_BYTES,
+                buffer_memory=2 * COPY_MAX_BYTES,
+                allow_auto_create_topics=False,
+                busy_poll_us=0,
+            )
         producer = self._producer
         await producer.start()
         return producer

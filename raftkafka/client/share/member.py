@@ -2,23 +2,28 @@
 
 Locks do not depend on the membership. A member that is fenced or removed therefore keeps its records and goes on
 fetching while it joins again.
+
+The member also subscribes to the group's retry topics, whether or not they exist, unless it may not use them.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from contextlib import suppress
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
 from typing import Final
 
 from raftkafka.client.connection.coordinator import KeyCoordinator
 from raftkafka.client.connection.router import Router
+from raftkafka.client.retry_topics import retry_topic
 from raftkafka.client.share.fetcher import ShareFetcher
 from raftkafka.client.share.settings import ShareSettings
+from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.consumer_groups import JOIN_EPOCH, LEAVE_EPOCH
 from raftkafka.model.api.share_groups import ShareGroupHeartbeat, ShareGroupHeartbeatResponse
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
-from raftkafka.model.ids import MemberId, TopicIdPartition
+from raftkafka.model.ids import MemberId, TopicId, TopicIdPartition
 
 _log = logging.getLogger("raftkafka.client")
 
@@ -50,6 +55,13 @@ class ShareMember:
         self._interval_s = settings.backoff.max_s
         self._confirmed: tuple[str, ...] | None = None
         """The subscription that the coordinator is known to have. A heartbeat that repeats it gets the assignment."""
+        self._subscription: tuple[str, ...] = ()
+        """The `topics`, and those of their retry topics that this user may describe."""
+        self._is_outdated = True
+        self._assigned_ids: set[TopicId] = set()
+        self._existing_ids: set[TopicId] = set()
+        """The topics that existed when the member last asked."""
+        self._is_away = False
         self._refusal: ApiError | None = None
         self._partition_count = 0
         self._news = asyncio.Event()
@@ -59,19 +71,41 @@ class ShareMember:
     def subscribe(self, topics: tuple[str, ...]) -> None:
         self.topics = topics
         self._router.track_only(topics)
+        self.look_again()
+        self._join()
+
+    def look_again(self) -> None:
+        """Find the retry topics now, and not with a later heartbeat."""
+        self._is_outdated = True
         self._news.set()
-        if self._task is None:
-            self._task = asyncio.get_running_loop().create_task(self._beat_for_ever())
 
     async def leave(self) -> None:
         self.topics = ()
+        await self._quit()
+
+    @asynccontextmanager
+    async def away(self) -> AsyncIterator[None]:
+        """Leave the group for the time of the block."""
+        self._is_away = True
+        try:
+            await self._quit()
+            yield
+        finally:
+            self._is_away = False
+            self._join()
+
+    def _join(self) -> None:
+        if self._task is None and self.topics and not self._is_away:
+            self._task = asyncio.get_running_loop().create_task(self._beat_for_ever())
+
+    async def _quit(self) -> None:
         task, self._task = self._task, None
         if task is not None:
             task.cancel()
             await asyncio.wait([task])
         self._fetcher.assign(())
         may_be_member, self._may_be_member = self._may_be_member, False
-        self._epoch, self._confirmed = JOIN_EPOCH, None
+        self._epoch, self._confirmed, self._is_outdated = JOIN_EPOCH, None, True
         if may_be_member:
             request = ShareGroupHeartbeat(
                 group_id=self._settings.group_id, member_id=self._member_id, member_epoch=LEAVE_EPOCH
@@ -99,22 +133,25 @@ class ShareMember:
                     await self._news.wait()
 
     async def _beat(self) -> bool:
-        topics, is_full = self.topics, self.topics != self._confirmed
-        request = ShareGroupHeartbeat(
-            group_id=self._settings.group_id,
-            member_id=self._member_id,
-            member_epoch=self._epoch,
-            rack_id=(self._settings.client_rack or None) if is_full else None,
-            subscribed_topic_names=topics if is_full else None,
-        )
-        self._confirmed = None
+        confirmed, self._confirmed = self._confirmed, None
         try:
             await self._coordinator.find()
+            if self._is_outdated or not self._assigned_ids <= self._existing_ids:
+                await self._find_topics()
+            topics = self._subscription
+            request = ShareGroupHeartbeat(
+                group_id=self._settings.group_id,
+                member_id=self._member_id,
+                member_epoch=self._epoch,
+                rack_id=None if topics == confirmed else self._settings.client_rack or None,
+                subscribed_topic_names=None if topics == confirmed else topics,
+            )
             self._may_be_member = True
             response = await self._coordinator.ask(request, _code)
             if response.error_code is not ErrorCode.NONE:
                 raise ApiError(response.error_code, response.error_message or "")
         except RaftKafkaError as error:
+            self._is_outdated = True
             self._failed(error)
             return False
         if self._fetcher.error is self._refusal:
@@ -124,7 +161,23 @@ class ShareMember:
         if response.assignment is not None:
             rows = response.assignment
             self._fetcher.assign([TopicIdPartition(row.topic_id, index) for row in rows for index in row.partitions])
+            before, self._assigned_ids = self._assigned_ids, {row.topic_id for row in rows}
+            if self._assigned_ids - before - self._existing_ids:
+                self._news.set()
         return True
+
+    async def _find_topics(self) -> None:
+        """The router tracks only the retry topics that exist, because its requests may create a topic without configs."""
+        topics, self._is_outdated = self.topics, False
+        names = {*topics, *[retry_topic(self._settings.group_id, each) for each in topics]}
+        request = Metadata(topics=tuple(sorted(names)), allow_auto_topic_creation=False)
+        found = (await self._router.ask_any(request, timeout_s=self._settings.request_timeout_s)).topics
+        allowed = [each.name for each in found if each.error_code is not ErrorCode.TOPIC_AUTHORIZATION_FAILED]
+        existing = [each for each in found if each.error_code is ErrorCode.NONE]
+        self._subscription = tuple(dict.fromkeys((*topics, *allowed)))
+        self._existing_ids = {each.topic_id for each in existing}
+        if topics == self.topics:
+            self._router.track_only((*topics, *[each.name for each in existing]))
 
     def _failed(self, error: RaftKafkaError) -> None:
         group_id = self._settings.group_id

@@ -6,6 +6,7 @@ import asyncio
 from asyncio.tasks import sleep
 from contextlib import suppress
 
+from raftkafka.client.retry_topics import at_origin
 from raftkafka.client.share.fetcher import ShareFetcher
 from raftkafka.client.share.lots import Lot
 from raftkafka.client.types import ShareRecord
@@ -20,8 +21,8 @@ class Polls:
         self._loop = asyncio.get_running_loop()
         self._stepped = asyncio.Event()
         self._is_stopped = False
-        self._handed_out: dict[int, tuple[Lot, ShareRecord]] = {}
-        """By the identity of the record: two deliveries of one record can be equal."""
+        self._handed_out: dict[int, tuple[Lot, int, ShareRecord]] = {}
+        """The lot and offset of each record, by its identity: two deliveries of one record can be equal."""
 
     def stop(self) -> None:
         self._is_stopped = True
@@ -47,8 +48,9 @@ class Polls:
             machine.polling.end(time())
         records: list[ShareRecord] = []
         for lot, taken in () if self._is_stopped else machine.polling.take(time()):
-            self._handed_out.update({id(record): (lot, record) for record in taken})
-            records += taken
+            for each in taken:
+                records.append(record := at_origin(fetcher.settings.group_id, each))
+                self._handed_out[id(record)] = lot, each.offset, record
         if records:
             fetcher.wake()  # the records that are left must not wait long
         elif (error := fetcher.error) is not None:
@@ -60,5 +62,6 @@ class Polls:
         found = self._handed_out.pop(id(record), None)
         if found is None:
             raise ValueError("the record is acknowledged already, or is not one that poll() of this consumer returned")
-        found[0].acknowledge(record.offset, kind)
+        lot, offset, _ = found
+        lot.acknowledge(offset, kind)
         self._fetcher.wake()

@@ -10,7 +10,6 @@ from raftkafka.model.api.configs import ConfigSource, DescribedConfig
 LIMIT: Final = "share.delivery.count.limit"
 BACKOFF: Final = "share.retry.backoff.ms"
 LETTERS: Final = "errors.deadletterqueue.topic.name"
-RESET: Final = "share.auto.offset.reset"
 USUAL_LIMIT: Final = 5
 LOWEST_LIMIT: Final = 2
 """The default and the lower bound of the delivery limit, unless the brokers' settings change them."""
@@ -20,14 +19,12 @@ class GroupRules(NamedTuple):
     """The defaults stand for configs that the worker cannot read.
 
     `has_backoff`: the group sets a back-off. `has_default_backoff`: the broker's settings supply one. Both count 0 too.
-    `is_unconfigured`: the group has no dead letters, and starts at the latest record without having chosen that.
     """
 
     limit: int | None = None
     has_backoff: bool = False
     has_letters: bool = False
     has_default_backoff: bool = False
-    is_unconfigured: bool = False
 
     def is_last(self, delivery_count: int) -> bool:
         return self.limit is not None and delivery_count >= self.limit
@@ -43,11 +40,9 @@ def rules_of(configs: Sequence[DescribedConfig]) -> GroupRules:
     values = {each.name: each.value for each in configs}
     source = next((each.source for each in configs if each.name == BACKOFF), None)
     limit = values.get(LIMIT)
-    own = {each.name for each in configs if each.source == ConfigSource.DYNAMIC_GROUP_CONFIG}
     return GroupRules(
         limit=int(limit) if limit else None,
         has_backoff=source == ConfigSource.DYNAMIC_GROUP_CONFIG,
         has_letters=bool(values.get(LETTERS)),
         has_default_backoff=source == ConfigSource.STATIC_BROKER_CONFIG,
-        is_unconfigured=values.get(RESET) == "latest" and RESET not in own and not values.get(LETTERS),
     )

@@ -1,7 +1,6 @@
 """Reads the configs of a worker's group in the background. Layer 3.
 
-Only a consumer's first run and a job that fails or lasts need them. A worker without the permission to read them
-therefore causes few refusals.
+Only a job that fails or lasts needs them. A worker without the permission to read them therefore causes few refusals.
 """
 
 from __future__ import annotations
@@ -14,11 +13,10 @@ from math import inf
 from typing import Final
 
 from raftkafka.client.connection.router import Router
-from raftkafka.client.share.rules import BACKOFF, LETTERS, LIMIT, RESET, GroupRules, rules_of
+from raftkafka.client.share.rules import BACKOFF, LETTERS, LIMIT, GroupRules, rules_of
 from raftkafka.client.share.settings import ShareSettings
 from raftkafka.model.api.configs import DescribeConfigs, DescribeConfigsResource, ResourceType
 from raftkafka.model.errors import ErrorCode, RaftKafkaError
-from raftkafka.model.escaping import shell_command
 
 _log = logging.getLogger("raftkafka.client")
 
@@ -56,7 +54,7 @@ class RulesLookup:
         resource = DescribeConfigsResource(
             resource_type=ResourceType.GROUP,
             resource_name=settings.group_id,
-            configuration_keys=(LIMIT, BACKOFF, LETTERS, RESET),
+            configuration_keys=(LIMIT, BACKOFF, LETTERS),
         )
         while True:
             try:
@@ -76,15 +74,3 @@ class RulesLookup:
             _log.info("group %s: its configs cannot be read: %s", settings.group_id, described.error_code.name)
         self.is_reading = False
         self._learn(self.rules)
-
-
-def warn_if_unconfigured(group_id: str, rules: GroupRules) -> None:
-    """A library leaves the group's configs to its operator. Only `rk worker` sets them."""
-    if rules.is_unconfigured:
-        _log.warning(
-            "the share group %s is not configured: it skips the records from before its first fetch, and drops a job "
-            "that keeps failing. Before a group's first run, use `%s`, and give it a dead-letter topic with %s",
-            group_id,
-            shell_command("rk config set", f"{RESET}=earliest", group=group_id),
-            LETTERS,
-        )

@@ -19,9 +19,10 @@ from typing import Final, cast
 from raftkafka.client.connection.router import Router
 from raftkafka.client.handlers import HandlerThreads, complete, in_own_context, is_async
 from raftkafka.client.outputs import Outputs
-from raftkafka.client.retry_later import RetryLater
+from raftkafka.client.retry_later import RetryLater, verdict_in
+from raftkafka.client.retry_topics import at_origin
 from raftkafka.client.share.errors import AcknowledgementFailure
-from raftkafka.client.share.failure_log import FailureLog
+from raftkafka.client.share.failure_log import Describe, FailureLog
 from raftkafka.client.share.fetcher import ShareFetcher
 from raftkafka.client.share.job import Job
 from raftkafka.client.share.jobs import Jobs
@@ -67,15 +68,17 @@ class Workers:
         concurrency: int,
         running: Running,
         later: LaterRetries,
+        describe: Describe | None,
     ) -> None:
         self.error: BaseException | None = None
         self._fetcher = fetcher
         self._handler = handler
         self._concurrency = concurrency
         self._later = later
+        self._group = fetcher.settings.group_id
         self._jobs = Jobs(fetcher.machine.buffer, fetcher.settings, concurrency, running.tasks)
         self._lookup = RulesLookup(router, fetcher.settings, self._learn)
-        self._failures = FailureLog(self._lookup)
+        self._failures = FailureLog(self._lookup, fetcher.settings.group_id, describe)
         self._strays = running.strays
         self._loop = asyncio.get_running_loop()
         self._threads = None if is_async(handler) else HandlerThreads()
@@ -115,6 +118,10 @@ class Workers:
                         task.result()
         finally:
             await self.cancel()
+
+    @property
+    def is_draining(self) -> bool:
+        return self._jobs.is_draining
 
     def drain(self) -> None:
         """Any thread may call it, and so may a signal handler that has interrupted a step."""
@@ -215,11 +222,12 @@ class Workers:
             outputs.begin_work()
             try:
                 while True:
+                    record = at_origin(self._group, job.record) if job.record.headers else job.record
                     try:
-                        if not (job.record.headers and self._later.is_for_other_group(job.record)):
-                            await in_own_context(complete(handler(job.record) if handler else self._in_thread(job)))
-                    except RetryLater as retry:
-                        await self._retry_later(job, retry, outputs)
+                        if not (record.headers and self._later.is_for_other_group(record)):
+                            await in_own_context(complete(handler(record) if handler else self._in_thread(job, record)))
+                    except (RetryLater, ExceptionGroup) as error:
+                        await self._retry_later(job, record, error, outputs)
                     if outputs.has_any:
                         await _confirm(outputs)
                         outputs = _new_outputs(outputs)
@@ -258,14 +266,18 @@ class Workers:
                 await self._rest()
                 now = time()
 
-    async def _retry_later(self, job: Job, retry: RetryLater, outputs: Outputs) -> None:
+    async def _retry_later(self, job: Job, record: ShareRecord, error: Exception, outputs: Outputs) -> None:
         """A record that is delivered again gets no copy, since both would then run."""
+        if not isinstance(retry := verdict_in(error), RetryLater):
+            raise error
         await _confirm(outputs)
         if job.is_released:
             raise retry
-        await self._later.schedule(job.record, retry)
+        await self._later.schedule(record, retry)
+        self._failures.retried(job, retry)
 
     def _failed(self, job: Job, error: BaseException) -> tuple[int, Failure | None]:
+        error = verdict_in(error)
         self._failures.raised(job, error)
         return verdict_on(error), failure_of(error)
 
@@ -291,9 +303,9 @@ class Workers:
 
     # Threads
 
-    async def _in_thread(self, job: Job) -> object:
+    async def _in_thread(self, job: Job, record: ShareRecord) -> object:
         assert self._threads is not None
-        future = self._threads.submit(self._handler, job.record)
+        future = self._threads.submit(self._handler, record)
         try:
             return await asyncio.wrap_future(future)
         except asyncio.CancelledError:

@@ -106,7 +106,6 @@ class RedriveEnd:
 class Redrive:
     dry_run: Annotated[bool, Says("preview the result without applying it")] = False
     until: Annotated[tuple[RedriveEnd, ...] | None, Size(0, 10_000), Says("`ends` of the previous response")] = None
-    overwrite_newer: Annotated[bool, Says("in a compacted topic, also send records whose keys have changed")] = False
 
 
 @frozen
@@ -130,7 +129,7 @@ class Redriven:
     skipped: Annotated[tuple[SkippedLetter, ...], Says("these cannot be sent back, and stay in the dead-letter topic")]
     ends: tuple[RedriveEnd, ...]
     end_reached: Annotated[bool, Says("one request reads at most 1,000 letters")]
-    unchecked: Annotated[tuple[str, ...], Says("always empty: a redrive that cannot check a topic is refused")]
+    retry_topics: Annotated[tuple[str, ...], Says("where the records go; Kafka's clients must subscribe to them")]
 
 
 ROUTES: Final = Routes()
@@ -165,7 +164,7 @@ async def get_dead_letters(call: Call[NoQuery, None]) -> Letters:
     return Letters(topic=topic, letters=tuple(shown))
 
 
-@ROUTES.add("POST", "/groups/{group}/redrive", "Send dead letters of a share group back to their partitions")
+@ROUTES.add("POST", "/groups/{group}/redrive", "Send dead letters back to their share group")
 async def redrive(call: Call[NoQuery, Redrive]) -> Redriven:
     context, name, wanted = call.context, call.path["group"], call.body
     await _check_share_group(context, name)
@@ -183,7 +182,6 @@ async def redrive(call: Call[NoQuery, Redrive]) -> Redriven:
             else None,  # the node's log keeps them if the response is lost
             scan_limit=SCANNED_MAX,
             until=until,
-            overwrite_newer=wanted.overwrite_newer,
         )
     return Redriven(
         topic=done.topic,
@@ -194,7 +192,7 @@ async def redrive(call: Call[NoQuery, Redrive]) -> Redriven:
         ),
         ends=tuple([RedriveEnd(partition=partition, offset=offset) for partition, offset in done.ends.items()]),
         end_reached=done.is_complete,
-        unchecked=done.unchecked,
+        retry_topics=done.retry_topics,
     )
 
 

@@ -6,7 +6,7 @@ from raftkafka.client import Admin
 from tests.integration.console.screens import SCREENSHOTS
 from tests.support.clusters import Cluster
 from tests.support.console.browser import Visitor
-from tests.support.groups.share_queue import JOBS, busy_queue
+from tests.support.groups.share_queue import JOBS, RETRIES, busy_queue
 
 
 async def test_records_and_letters_are_shown_and_a_confirmation_sends_the_letters_back(browser, tmp_path) -> None:
@@ -31,11 +31,11 @@ async def test_records_and_letters_are_shown_and_a_confirmation_sends_the_letter
             await visitor.button("Redrive").click()
             await visitor.page.get_by_text("Records to send: 1 (jobs-0)").wait_for()
             await visitor.screenshot("redrive")
-            assert (await admin.list_offsets({JOBS: -1}))[JOBS].offset == 6
+            assert not await admin.known_topics([RETRIES.topic])
             await visitor.dialog_button("Send back").click()
             await visitor.says("Records sent back: 1")
             assert "no longer has offset 4" in await visitor.row("Letters that cannot be sent back", "0-0").inner_text()
-            assert (await admin.list_offsets({JOBS: -1}))[JOBS].offset == 7
+            assert (await admin.list_offsets({RETRIES: -1}))[RETRIES].offset == 1
             await visitor.dialog_button("Cancel").click()
             await visitor.card("Dead letters").get_by_text("No letters to show.").wait_for()
 
@@ -44,7 +44,7 @@ async def test_records_and_letters_are_shown_and_a_confirmation_sends_the_letter
             await visitor.dialog_button("Preview").click()
             await visitor.page.locator("dialog footer .danger").click()
             await visitor.says("Offsets of g were reset.")
-            assert (await admin.list_share_group_offsets("g"))[JOBS][:2] == (5, 2)
+            assert (await admin.list_share_group_offsets("g"))[JOBS][:2] == (5, 1)
         visitor.assert_no_complaints()
     finally:
         await visitor.leave()

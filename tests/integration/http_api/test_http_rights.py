@@ -235,7 +235,7 @@ async def test_refusals_and_failed_logins_are_audited(shop):
 @pytest.mark.release
 async def test_a_redrive_sends_nothing_until_the_caller_has_every_right(shop):
     jobs = TopicPartition("jobs", 0)
-    for topic in ("jobs", "dlq.jobs"):
+    for topic in ("jobs", "dlq.jobs", "__retry.queue.jobs"):
         await shop.admin.create_topic(topic, num_partitions=1)
     await shop.admin.alter_share_group_offsets("queue", {jobs: 0, TopicPartition(HIDDEN, 0): 0})
     await configure(shop.admin, {"errors.deadletterqueue.topic.name": "dlq.jobs"}, "queue")
@@ -244,13 +244,14 @@ async def test_a_redrive_sends_nothing_until_the_caller_has_every_right(shop):
         await producer.send(HIDDEN, b"secret")
         await producer.send("dlq.jobs", None, headers=kafkas_headers(0, group="queue"))
     needed = {"DESCRIBE group queue", "DESCRIBE_CONFIGS group queue", "READ group queue.redrive"}
-    needed |= {"READ topic dlq.jobs", "READ topic jobs", "WRITE topic jobs"}
+    needed |= {"READ topic dlq.jobs", "READ topic jobs", "WRITE topic __retry.queue.jobs"}
     for missing in sorted(needed):
         browser = await shop.user(*needed - {missing})
         assert (await browser.ask("POST", "/groups/queue/redrive", {}))[0] in (403, 404), missing
         shows_letters = (await browser.ask("GET", "/groups/queue/dead-letters"))[0] == 200
-        assert shows_letters == missing.endswith("topic jobs"), missing
-    assert (await shop.admin.list_offsets({jobs: -1}))[jobs].offset == 1
+        assert shows_letters == missing.endswith(("topic jobs", "queue.jobs")), missing
+    retries = TopicPartition("__retry.queue.jobs", 0)
+    assert (await shop.admin.list_offsets({retries: -1}))[retries].offset == 0
     browser = await shop.user(*needed)
     assert HIDDEN not in str([await browser.get(path) for path in ("/groups/queue", "/groups/queue/records")])
     done = await browser.change("POST", "/groups/queue/redrive", {})

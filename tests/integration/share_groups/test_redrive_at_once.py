@@ -14,7 +14,7 @@ from raftkafka.client.admin import redrive_turns
 from raftkafka.client.admin.dead_letters import RECORDS_MAX
 from raftkafka.client.admin.share_groups import ShareGroups
 from raftkafka.testing import Cluster
-from tests.support.groups.share_queue import JOBS, LETTERS, configure, kafkas_headers, worker
+from tests.support.groups.share_queue import JOBS, LETTERS, RETRIES, configure, kafkas_headers, worker
 from tests.support.rk import command
 from tests.support.waiting import eventually
 
@@ -40,14 +40,16 @@ async def redrive(cluster: Cluster, timeout_ms: int = 60_000, **options):
 
 async def until_sent(admin: Admin, count: int) -> None:
     async def has_sent() -> bool:
-        return (await admin.list_offsets({JOBS: -1}))[JOBS].offset >= count
+        if not await admin.known_topics([RETRIES.topic]):
+            return False
+        return (await admin.list_offsets({RETRIES: -1}))[RETRIES].offset >= count
 
     await eventually(has_sent, f"{count} records are sent")
 
 
 async def repeats(cluster: Cluster) -> int:
     """Fails if a job is missing."""
-    sent = Counter(int(each.value) for each in await cluster.records("jobs"))
+    sent = Counter(int(each.value) for each in await cluster.records(RETRIES.topic))
     assert sorted(sent) == list(range(COUNT))
     return sent.total() - COUNT
 

@@ -1,27 +1,26 @@
-"""A redrive sets no key of a compacted topic back, and changes nothing if a name is wrong."""
+"""A redrive reaches only its own group, and changes nothing if a name is wrong."""
 
 from __future__ import annotations
 
-import json
+import asyncio
+from contextlib import AsyncExitStack
+from functools import partial
 
 import pytest
 
-from raftkafka.client import Admin, ApiError, Producer
-from raftkafka.client.admin import redrive_compaction
-from raftkafka.model import dead_letters
+from raftkafka.client import Admin, ApiError, Producer, RejectRecord, ShareConsumer
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
 from raftkafka.testing import Cluster
 from tests.support import clusters
-from tests.support.command_lines.script_lines import run
-from tests.support.groups.share_queue import JOBS, LETTERS, busy_queue, configure, kafkas_headers
+from tests.support.groups.share_queue import JOBS, LETTERS, RETRIES, busy_queue, configure, kafkas_headers
 from tests.support.nodes.security import PASSWORD, SECURE
-from tests.support.waiting import eventually
+from tests.support.waiting import PATIENCE_S, eventually
 
 
 @pytest.fixture
 async def cluster():
-    async with Cluster(properties={"log.cleaner.backoff.ms": "100"}) as cluster:
+    async with Cluster() as cluster:
         yield cluster
 
 
@@ -43,108 +42,55 @@ async def fail(producer: Producer, key: bytes, value: bytes | None = b"old", *, 
     await producer.send(LETTERS.topic, value if copies else None, key=key if copies else None, headers=headers)
 
 
-async def table(cluster: Cluster) -> dict[bytes | None, bytes | None]:
-    return {each.key: each.value for each in await cluster.records("jobs")}
-
-
-@pytest.mark.parametrize(
-    ("policy", "copies", "watched"),
-    [
-        ("compact", True, 100),
-        ("compact,delete", False, 100),
-        pytest.param("compact", False, 1, marks=pytest.mark.release),
-        pytest.param("delete,compact", True, 1, marks=pytest.mark.release),
-    ],
-)
-async def test_only_the_last_record_of_a_key_is_sent(cluster, admin, monkeypatch, policy, copies, watched):
-    monkeypatch.setattr(redrive_compaction, "WATCHED_MAX", watched)
-    monkeypatch.setattr("raftkafka.client.admin.waiting_letters.RECORDS_MAX", 2)
-    await make_queue(admin, {"cleanup.policy": policy})
-    async with Producer(cluster.bootstrap) as producer, Producer(cluster.bootstrap, transactional_id="t") as writer:
-        for key in (b"changed", b"deleted", b"twice", b"committed", b"undecided", b"same", b"aborted"):
-            await fail(producer, key, copies=copies)
-        await fail(producer, b"twice", b"new", copies=copies)
-        await fail(producer, b"tombstone", None, copies=copies)
-        await producer.send("jobs", b"new", key=b"changed")
-        await producer.send("jobs", None, key=b"deleted")
-        async with writer.transaction():
-            await writer.send("jobs", b"new", key=b"committed")
-        with pytest.raises(ZeroDivisionError):  # noqa: PT012
-            async with writer.transaction():
-                await writer.send("jobs", b"new", key=b"aborted")
-                raise ZeroDivisionError
-        async with writer.transaction():
-            end = (await writer.send("jobs", b"new", key=b"undecided")).offset
-            preview = await admin.redrive_dead_letters("g", dry_run=True)
-            done = await admin.redrive_dead_letters("g")
-    assert preview == done
-    assert (done.outdated, [each.offset for each in done.skipped]) == (5, [0, 1, 2, 3, 4])
-    assert "compacted, and the key has a newer value or a tombstone at offset 9" in done.skipped[0].reason
-    assert [(each.key, each.value) for each in await cluster.records("jobs") if each.offset > end] == [
-        (b"same", b"old"),
-        (b"aborted", b"old"),
-        (b"twice", b"new"),
-        (b"tombstone", None),
-    ]
-
-
-@pytest.mark.release
-async def test_a_value_that_arrives_during_the_run_is_kept(cluster, admin, monkeypatch):
-    monkeypatch.setattr("raftkafka.client.admin.waiting_letters.RECORDS_MAX", 1)
-    await make_queue(admin, {"cleanup.policy": "compact"})
+@pytest.mark.parametrize("copies", [True, False])
+async def test_a_compacted_topic_keeps_its_newer_value(cluster, admin, copies):
+    await make_queue(admin, {"cleanup.policy": "compact", "min.compaction.lag.ms": "3600000"})
     async with Producer(cluster.bootstrap) as producer:
-        for key in (b"first", b"second"):
-            await fail(producer, key)
-        objections = redrive_compaction.Compaction.objections
-
-        async def then_change(self, flight):
-            found = await objections(self, flight)
-            await producer.send("jobs", b"new", key=b"second")
-            return found
-
-        monkeypatch.setattr(redrive_compaction.Compaction, "objections", then_change)
-        done = await admin.redrive_dead_letters("g")
-    assert (done.sent, [each.offset for each in done.skipped]) == ({JOBS: 1}, [1])
-
-
-@pytest.mark.release
-async def test_a_key_whose_tombstone_is_cleaned_away_stays_deleted(cluster, admin):
-    quick = {"segment.ms": "100", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "0"}
-    await make_queue(admin, {"cleanup.policy": "compact"} | quick)
-    async with Producer(cluster.bootstrap) as producer:
-        await fail(producer, b"deleted")
-        await producer.send("jobs", None, key=b"deleted")
-
-        async def is_cleaned() -> bool:
-            await producer.send("jobs", b"x", key=b"other")
-            return b"deleted" not in await table(cluster)
-
-        await eventually(is_cleaned, "the cleaner has removed the key")
+        await fail(producer, b"lamp", copies=copies)
+        await producer.send("jobs", b"new", key=b"lamp")
     done = await admin.redrive_dead_letters("g")
-    assert (done.sent, done.outdated) == ({}, 1)
+    assert (done.sent, done.retry_topics) == ({JOBS: 1}, (RETRIES.topic,))
+    assert [each.value for each in await cluster.records("jobs")] == [b"old", b"new"]
+    [copy] = await cluster.records(RETRIES.topic)
+    assert (copy.key, copy.value, copy.headers) == (b"lamp", b"old", [("retry-of", b"jobs 0 0")])
 
 
-@pytest.mark.release
-async def test_a_copy_of_a_record_that_is_gone_is_sent_only_on_demand(cluster, admin):
-    await make_queue(admin, {"cleanup.policy": "compact,delete"})
-    async with Producer(cluster.bootstrap) as producer:
-        await fail(producer, b"expired")
-        await producer.send("jobs", b"new", key=b"reborn")
-        of_a_deleted_topic = [*kafkas_headers(1), (dead_letters.TOPIC_ID, b"00" * 16)]
-        await producer.send(LETTERS.topic, b"old", key=b"reborn", headers=of_a_deleted_topic)
-    await admin.delete_records({JOBS: 1})
-    preview = json.loads(await run("rk group redrive g S --dry-run --json", cluster, code=1))
-    assert (preview["sent"], preview["outdated"], preview["unchecked"]) == ([], 2, [])
-    await run("rk group redrive g S --overwrite-newer", cluster)
-    assert await table(cluster) == {b"expired": b"old", b"reborn": b"old"}
+async def test_a_job_that_fits_only_compressed_comes_back_to_its_group_alone(cluster, admin):
+    document, seen = b"in stock, " * 300_000, {"mailer": [], "cashier": []}
+    async with Producer(cluster.bootstrap, compression_type="gzip", max_request_size=5 << 20) as producer:
+        await producer.send_and_wait("orders", b"small")
+        await producer.send_and_wait("orders", document)
+
+    def handle(group, record):
+        seen[group].append((record.topic, record.offset, len(record.value)))
+        if group == "mailer" and record.offset == 1 and len(seen[group]) < 4:
+            raise RejectRecord("no template")
+
+    async def has_letter():
+        return await admin.list_dead_letters("mailer")
+
+    async with asyncio.TaskGroup() as running, AsyncExitStack() as stack:
+        for group in seen:
+            consumer = await stack.enter_async_context(ShareConsumer(cluster.bootstrap, group_id=group))
+            consumer.subscribe(["orders"])
+            running.create_task(consumer.run(partial(handle, group)))
+            await cluster.wait_until_consumed("orders", group, timeout=PATIENCE_S)
+        for _ in range(2):  # the second letter is that of a copy
+            await eventually(has_letter, "the job has a dead letter")
+            assert (await admin.redrive_dead_letters("mailer")).retry_topics == ("__retry.mailer.orders",)
+            await cluster.wait_until_consumed("orders", "mailer", timeout=PATIENCE_S)
+    small, large = ("orders", 0, 5), ("orders", 1, len(document))
+    assert seen == {"mailer": [small, large, large, large], "cashier": [small, large]}
+    assert len(await cluster.records("orders")) == 2
 
 
-async def test_a_topic_without_compaction_gets_every_job_of_a_key(cluster, admin):
-    await make_queue(admin, {})
-    async with Producer(cluster.bootstrap) as producer:
-        for value in (b"1", b"2"):
-            await fail(producer, b"customer", value)
-    assert (await admin.redrive_dead_letters("g")).sent == {JOBS: 2}
+@pytest.mark.parametrize("dry_run", [False, True])
+async def test_members_that_would_not_get_the_records_stop_the_run(cluster, admin, dry_run):
+    async with busy_queue(cluster.bootstrap) as ann:
+        await ann.beat(subscribed_topic_names=("jobs",))
+        with pytest.raises(ApiError, match=f"let them subscribe to {RETRIES.topic}"):
+            await admin.redrive_dead_letters("g", dry_run=dry_run)
+        assert (len(await admin.list_dead_letters("g")), await admin.known_topics([RETRIES.topic])) == (2, [])
 
 
 @pytest.mark.parametrize("dry_run", [False, pytest.param(True, marks=pytest.mark.release)])
@@ -173,7 +119,7 @@ async def test_a_wrong_name_is_refused_and_changes_nothing(cluster, admin, dry_r
 
 
 @pytest.mark.release
-async def test_the_least_rights_suffice_and_a_check_that_they_prevent_stops_the_run(tmp_path):
+async def test_the_least_rights_suffice_and_a_missing_one_passes_no_letter(tmp_path):
     cluster = clusters.Cluster(tmp_path / "cluster", 1, {}, security=SECURE)
     try:
         cluster.start()
@@ -189,7 +135,7 @@ async def test_the_least_rights_suffice_and_a_check_that_they_prevent_stops_the_
                     right = {"operation": AclOperation[operation], "resource_type": AclResourceType[kind]}
                     await root.create_acls([AclBinding(principal="User:ann", resource_name=name, **right)])
 
-            await make_queue(root, {"cleanup.policy": "compact"})
+            await make_queue(root, {})
             await root.set_password("ann", PASSWORD)
             await allow("READ GROUP g.redrive", "READ TOPIC dlq.jobs", "WRITE TOPIC jobs")
             async with Admin(cluster.bootstrap, **cluster.security.options("ann")) as ann:
@@ -197,19 +143,10 @@ async def test_the_least_rights_suffice_and_a_check_that_they_prevent_stops_the_
                 assert (await ann.redrive_dead_letters("g", topic=LETTERS.topic)).is_complete
                 assert await root.list_groups() == []
                 await fail(producer, b"first")
-                ends = await root.list_offsets({JOBS: LATEST})
-                for dry_run in (True, False):
-                    with pytest.raises(ApiError, match=r"needs DESCRIBE_CONFIGS on topic 'jobs'.* --overwrite-newer"):
-                        await ann.redrive_dead_letters("g", topic=LETTERS.topic, dry_run=dry_run)
-                assert await root.list_offsets({JOBS: LATEST}) == ends
-                done = await ann.redrive_dead_letters("g", topic=LETTERS.topic, overwrite_newer=True)
-                assert (done.sent, done.unchecked) == ({JOBS: 1}, ())
-                await fail(producer, b"second")
-                await allow("DESCRIBE_CONFIGS TOPIC jobs")
-                with pytest.raises(ApiError, match="'jobs' is compacted, so a redrive needs READ"):
+                with pytest.raises(ApiError, match=f"TOPIC_AUTHORIZATION_FAILED.*rk topic create {RETRIES.topic}"):
                     await ann.redrive_dead_letters("g", topic=LETTERS.topic)
-                await allow("READ TOPIC jobs")
-                done = await ann.redrive_dead_letters("g", topic=LETTERS.topic)
-                assert (done.sent, done.unchecked) == ({JOBS: 1}, ())
+                await allow(f"CREATE TOPIC {RETRIES.topic}", f"WRITE TOPIC {RETRIES.topic}")
+                assert (await ann.redrive_dead_letters("g", topic=LETTERS.topic)).sent == {JOBS: 1}
+                assert (await root.list_offsets({JOBS: LATEST}))[JOBS].offset == 1
     finally:
         cluster.close()

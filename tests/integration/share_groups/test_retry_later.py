@@ -7,11 +7,13 @@ import asyncio
 import pytest
 
 from raftkafka.client import Admin, Producer, RetryLater, ShareConsumer
+from raftkafka.client.admin.job_topics import provide_retry_topic
 from raftkafka.testing import Cluster
-from tests.support.groups.worker_queue import SHORT_LOCK, Queue
+from tests.support.groups.worker_queue import SHORT_LOCK, Queue, polled
 from tests.support.waiting import PATIENCE_S, eventually
 
 HOUR_S = 3_600
+RETRIES = "__retry.g.jobs"
 LETTERS = {"errors.deadletterqueue.topic.name": "dlq.g", "errors.deadletterqueue.copy.record.enable": "true"}
 
 
@@ -34,7 +36,7 @@ async def test_a_job_waits_without_a_lock_until_its_attempts_are_used_up(queue):
     seen = []
 
     def handler(record):
-        seen.append((record.attempt, record.key, record.value, record.headers[0]))
+        seen.append((record.attempt, record[:3], record.key, record.value, record.headers[0]))
         if record.attempt == 2:
             raise ValueError("an ordinary failure")
         raise RetryLater(HOUR_S, attempts=4) from OSError("no mail server")
@@ -47,7 +49,8 @@ async def test_a_job_waits_without_a_lock_until_its_attempts_are_used_up(queue):
         assert await queue.states() == [("accepted", 1)]
         await queue.cluster.advance(HOUR_S)  # the worker's clock stays behind, so the later copies are due at once
         assert "no retry is left after 4 attempts: OSError: no mail server" in await cause_of_letter(queue)
-    assert seen == [(attempt, b"k", b"mail", ("h", b"v")) for attempt in (1, 2, 3, 4)]
+    assert seen == [(attempt, ("jobs", 0, 0), b"k", b"mail", ("h", b"v")) for attempt in (1, 2, 3, 4)]
+    assert len(await queue.cluster.records("jobs")) == 1
 
 
 async def once_more(record):
@@ -55,11 +58,39 @@ async def once_more(record):
         raise RetryLater(0)
 
 
-async def test_another_group_skips_the_copy(queue):
-    await queue.put(1)
-    async with queue.worker(once_more):
-        await queue.cluster.records("jobs", at_least=2, timeout=PATIENCE_S)
+async def test_a_job_that_fits_only_compressed_is_retried_from_a_task_group(queue):
+    seen = []
+
+    async def handler(record):
+        seen.append(len(record.value))
+        async with asyncio.TaskGroup() as group:
+            group.create_task(once_more(record))
+
+    async with Producer(queue.cluster.bootstrap, compression_type="gzip", max_request_size=5 << 20) as producer:
+        await producer.send_and_wait("jobs", bytes(3 << 20))
+    async with queue.worker(handler):
+        await queue.cluster.records(RETRIES, at_least=1, timeout=PATIENCE_S)
         await queue.consumed()
+    assert (seen, await queue.states()) == ([3 << 20] * 2, [("accepted", 1)])
+
+
+async def test_a_poll_gets_a_retry_that_arrived_while_the_group_had_no_members(queue):
+    await queue.configure({"share.auto.offset.reset": "latest"})
+    async with Admin(queue.cluster.bootstrap) as admin, Producer(queue.cluster.bootstrap) as producer:
+        await provide_retry_topic(admin, "g", "jobs")
+        await producer.send_and_wait(RETRIES, b"again", headers=[("retry-of", b"jobs 0 7")])
+    async with queue.member() as consumer:
+        [record] = await polled(consumer, 1)
+        assert (record[:3], consumer.subscription()) == (("jobs", 0, 7), ["jobs"])
+        consumer.acknowledge(record)
+        await consumer.commit()
+    assert [each.state for each in await queue.cluster.share_records(RETRIES, "g")] == ["accepted"]
+
+
+async def test_another_group_skips_a_copy_that_an_older_worker_has_written(queue):
+    await queue.put(1)
+    async with Producer(queue.cluster.bootstrap) as producer:
+        await producer.send_and_wait("jobs", b"0", headers=[("retry-for", b"1 jobs g")])
     await queue.cluster.configure_group("other", {"share.auto.offset.reset": "earliest"})
     seen = []
     async with ShareConsumer(queue.cluster.bootstrap, group_id="other") as other:
@@ -114,7 +145,7 @@ async def test_an_overdue_job_gets_no_copy_beside_its_next_delivery(queue):
         may_end.set()
         await eventually(lambda: not consumer._handlers.tasks, "the handler ends")
     async with Admin(queue.cluster.bootstrap) as admin:
-        assert not await admin.known_topics(["__schedule.jobs"])
+        assert not await admin.known_topics([RETRIES, f"__schedule.{RETRIES}"])
 
 
 async def _has_state(queue, state):
@@ -123,8 +154,8 @@ async def _has_state(queue, state):
 
 async def test_a_job_whose_copy_is_refused_is_delivered_again(queue):
     await queue.put(1)
-    await queue.cluster.fail("Produce", "TOPIC_AUTHORIZATION_FAILED", topic="__schedule.jobs")
+    await queue.cluster.fail("Produce", "TOPIC_AUTHORIZATION_FAILED", topic=f"__schedule.{RETRIES}")
     async with queue.worker(once_more):
         await queue.consumed()
     assert await queue.states() == [("accepted", 2)]
-    assert await queue.cluster.records("__schedule.jobs") == []
+    assert await queue.cluster.records(f"__schedule.{RETRIES}") == []

@@ -11,7 +11,7 @@ from raftkafka.client.admin.group_lag import groups_of, report
 from raftkafka.model import dead_letters
 from raftkafka.model.api.share_state import RecordState
 from raftkafka.testing import Cluster
-from tests.support.groups.share_queue import JOBS, LETTERS, busy_queue, kafkas_headers
+from tests.support.groups.share_queue import JOBS, LETTERS, RETRIES, busy_queue, kafkas_headers
 
 
 @pytest.fixture
@@ -26,8 +26,9 @@ async def admin(cluster):
         yield admin
 
 
-async def contents(cluster: Cluster, start: int) -> list[tuple[object, ...]]:
-    return [(each.key, each.value, *each.headers) for each in await cluster.records("jobs") if each.offset >= start]
+async def sent_back(cluster: Cluster) -> list[tuple[object, ...]]:
+    """Without the header that names the origin."""
+    return [(each.key, each.value, *each.headers[:-1]) for each in await cluster.records(RETRIES.topic)]
 
 
 async def test_a_share_group_is_shown_redriven_reset_and_deleted(cluster, admin):
@@ -51,7 +52,7 @@ async def test_a_share_group_is_shown_redriven_reset_and_deleted(cluster, admin)
         assert [each.source_offset for each in await admin.list_dead_letters("g")] == [4, 5]
         assert (await admin.redrive_dead_letters("g")).sent == {JOBS: 2}
         assert ((await admin.redrive_dead_letters("g")).sent, await admin.list_dead_letters("g")) == ({}, [])
-        assert await contents(cluster, 6) == [(b"k4", b"job 4", ("trace", b"4")), (b"k5", b"job 5", ("trace", b"5"))]
+        assert await sent_back(cluster) == [(b"k4", b"job 4", ("trace", b"4")), (b"k5", b"job 5", ("trace", b"5"))]
 
         for refused, error in (
             (admin.reset_share_group_offsets("g", [JOBS], ToEarliest()), "NON_EMPTY_GROUP"),
@@ -66,7 +67,7 @@ async def test_a_share_group_is_shown_redriven_reset_and_deleted(cluster, admin)
                 await refused
         await ann.beat(member_epoch=-1)
     assert await admin.reset_share_group_offsets("g", [JOBS], ShiftBy(count=1)) == {JOBS: 2}
-    assert (await admin.list_share_group_offsets("g"))[JOBS][:2] == (2, 6)
+    assert (await admin.list_share_group_offsets("g"))[JOBS][:2] == (2, 4)
     await admin.delete_share_group_offsets("g", ["jobs"])
     assert await admin.list_share_group_offsets("g") == {}
     await admin.delete_groups(["g"])
@@ -75,7 +76,8 @@ async def test_a_share_group_is_shown_redriven_reset_and_deleted(cluster, admin)
 
 @pytest.mark.release
 async def test_a_redrive_takes_kafkas_letters_of_its_group_and_reports_those_that_it_cannot_send(cluster, admin):
-    await admin.create_topic("jobs", configs={"max.message.bytes": "2000"})
+    await admin.create_topic("jobs")
+    await admin.create_topic(RETRIES.topic, configs={"max.message.bytes": "2000"})
     await admin.create_topic(LETTERS.topic)
     ours = (dead_letters.TOPIC_ID, b"00" * 16)
     async with Producer(cluster.bootstrap) as producer:
@@ -92,7 +94,7 @@ async def test_a_redrive_takes_kafkas_letters_of_its_group_and_reports_those_tha
             (b"not a letter", []),
             (b"no offset", kafkas_headers("-1")),
             (b"no topic", kafkas_headers(0, topic="deleted")),
-            (b"internal", kafkas_headers(0, topic="__consumer_offsets")),
+            (b"no partition", [*kafkas_headers(0), (dead_letters.PARTITION, b"1")]),
             (None, [*kafkas_headers(3), ours, (dead_letters.OMITTED, b"no copy")]),
             (None, [("trace", b"9"), *kafkas_headers(9), ours]),
         ):
@@ -100,14 +102,14 @@ async def test_a_redrive_takes_kafkas_letters_of_its_group_and_reports_those_tha
     await admin.delete_records({JOBS: 2})
     told = []
     done = await admin.redrive_dead_letters("g", topic=LETTERS.topic, on_skipped=told.append)
-    assert await contents(cluster, 4) == [
+    assert await sent_back(cluster) == [
         (None, b"job 2", ("trace", b"2")),
         (None, b"job 3", ("trace", b"3")),
         (None, b"job 1"),
         (None, None, ("trace", b"9")),
     ]
     assert (done.sent, done.repeated, list(done.skipped)) == ({JOBS: 4}, 1, told)
-    reasons = {0: "no longer has", 5: "refuses", 8: "headers", 9: "not exist", 10: "refuses", 11: "created again"}
+    reasons = {0: "no longer has", 5: "refuses", 8: "headers", 9: "not exist", 10: "not exist", 11: "created again"}
     assert {each.offset: reasons[each.offset] in each.reason for each in told} == dict.fromkeys(reasons, True)
 
 
@@ -132,12 +134,12 @@ async def test_a_redrive_continues_after_a_limit_a_refusal_an_interruption_and_a
     with pytest.raises(ApiError, match="TOPIC_AUTHORIZATION_FAILED"):
         await redrive(scan_limit=1)
     running = asyncio.ensure_future(redrive(until=first.ends))
-    while (await admin.list_offsets({JOBS: -1}))[JOBS].offset == 10:
+    while (await admin.list_offsets({RETRIES: -1}))[RETRIES].offset == 10:
         assert not running.done()
     running.cancel()
     await asyncio.gather(running, return_exceptions=True)
     await cluster.restart(1)
     assert (await redrive(until=first.ends)).is_complete
-    assert sorted(int(each.value) for each in await cluster.records("jobs")) == list(range(2_000))
+    assert sorted(int(each.value) for each in await cluster.records(RETRIES.topic)) == list(range(2_000))
     assert (await redrive()).sent == {JOBS: 10}
     assert (await admin.list_share_group_offsets("g.redrive"))[TopicPartition(LETTERS.topic, 1)].lag == 0

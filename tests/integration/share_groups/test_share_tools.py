@@ -11,7 +11,16 @@ import pytest
 from raftkafka.client import Admin, Producer
 from raftkafka.testing import Cluster
 from tests.support.command_lines.script_lines import run
-from tests.support.groups.share_queue import CONFIGS, JOBS, LETTERS, TAKES_LETTERS, busy_queue, configure, worker
+from tests.support.groups.share_queue import (
+    CONFIGS,
+    JOBS,
+    LETTERS,
+    RETRIES,
+    TAKES_LETTERS,
+    busy_queue,
+    configure,
+    worker,
+)
 from tests.support.share_members import REJECT
 from tests.support.waiting import eventually
 
@@ -65,12 +74,12 @@ async def test_rk_shows_redrives_resets_and_deletes_a_share_group(cluster, tmp_p
         assert "progress of rk group redrive" in await run("rk why group g.redrive S", cluster)
         await run(f"rk capture S --topic jobs --group g {tmp_path / 'jobs.rkcap'}", cluster)
         await ann.beat(member_epoch=-1)
-        assert (await rows("rk group reset-offsets g S --all-topics --to-latest --execute", cluster))[1][3] == "7"
+        assert (await rows("rk group reset-offsets g S --all-topics --to-latest --execute", cluster))[-1][3] == "6"
         await run("rk group reset-offsets new S --share --topic jobs --to-earliest --execute", cluster)
-        assert (await admin.list_share_group_offsets("new"))[JOBS][:2] == (5, 2)
+        assert (await admin.list_share_group_offsets("new"))[JOBS][:2] == (5, 1)
         await run("rk group delete-offsets g S --topic jobs:0", cluster, code=2)
         assert "jobs-0" in await run("rk group delete-offsets g S --topic jobs", cluster)
-        assert await admin.list_share_group_offsets("g") == {}
+        assert list(await admin.list_share_group_offsets("g")) == [RETRIES]
         await run("rk group delete g new g.redrive S", cluster)
         assert await admin.list_groups(types=["share"]) == []
 
@@ -145,21 +154,24 @@ async def test_records_that_the_console_consumer_rejects_come_back_through_a_red
             for each in range(3):
                 await producer.send("jobs", b"job%d" % each, partition=each)
 
-        async def read(options: str) -> list[list[str]]:
+        async def read(options: str, topic: str = "jobs") -> list[list[str]]:
             shown = "--formatter-property print.partition=true --formatter-property print.delivery=true"
-            line = f"kafka-console-share-consumer.sh S --group g --topic jobs --max-messages 3 {shown} {options}"
+            line = f"kafka-console-share-consumer.sh S --group g --topic {topic} --max-messages 3 {shown} {options}"
             return sorted(await rows(line, cluster))
 
         async def has_letters() -> bool:
             return len(await admin.list_dead_letters("g")) == 3
 
-        first = [[f"Partition:{each}", "Delivery:1", f"job{each}"] for each in range(3)]
+        again = [["Partition:0", "Delivery:1", f"job{each}"] for each in range(3)]
         assert await read("--value-deserializer LongDeserializer --reject-message-on-error") == []
         await eventually(has_letters, "the letters are written")
         assert len(await rows("rk group redrive g S", cluster)) == 1 + 3
-        assert await read("--reject") == first
+        assert await read("--reject", RETRIES.topic) == again
         await eventually(has_letters, "the records have failed again")
         assert sum((await admin.redrive_dead_letters("g")).sent.values()) == 3
-        assert await read("") == first
-        assert [each[:2] for each in (await admin.list_share_group_offsets("g")).values()] == [(3, 0)] * 3
+        assert await read("", RETRIES.topic) == again
+        assert sorted(each[:2] for each in (await admin.list_share_group_offsets("g")).values()) == [
+            *[(1, 0)] * 3,
+            (6, 0),
+        ]
         assert await read("--timeout-ms 100") == []

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import subprocess
 import sys
@@ -90,7 +91,7 @@ def test_the_guides_sign_up_sends_a_mail_with_retries_and_a_reminder(tmp_path):
             (tmp_path / "server-is-up").touch()
             cluster.advance(600)
             says("mail: ada Welcome!")
-            assert len(cluster.records(TOPIC)) == 2
+            assert len(cluster.records(TOPIC)) == 1
             cluster.advance(86_400)
             assert says("mail: ada How do you like it?").count("mail:") == 2
 
@@ -139,6 +140,56 @@ async def test_the_producers_of_a_job_log_in_as_its_worker(new_cluster, tmp_path
             assert "RetryLater" not in says("passed on 8")
 
     await asyncio.to_thread(work)
+
+
+RENDER = """
+import multiprocessing
+from concurrent.futures import ProcessPoolExecutor
+from raftkafka.tasks import task
+
+@task
+def render(page):
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
+        pool.submit(publish.enqueue, (page, "done")).result()
+
+@task
+def publish(page):
+    print("published", page, flush=True)
+    raise LookupError("no site")
+"""
+
+
+def test_an_application_and_the_children_of_its_tasks_follow_the_profile(tmp_path, monkeypatch):
+    (tmp_path / "site_.py").write_text(RENDER)
+    with BlockingCluster() as cluster:
+        subprocess.run([*script("rk"), "profile", "create", "p", "--bootstrap-server", cluster.bootstrap], check=True)
+        python(tmp_path, "-c", "import site_; site_.render.enqueue(7)", RK_PROFILE="p")
+        monkeypatch.setenv("RK_BOOTSTRAP_SERVER", "the-option-overrides.invalid:1")
+        with worker(tmp_path, "site_", "--profile=p", "--attempts=2") as says:
+            says("published (7, 'done')")
+            [letter] = cluster.records("dlq.tasks", at_least=1, timeout=PATIENCE_S)
+            job = f"{json.loads(letter.value)['id']} of site_.publish"
+            says(f"(job {job}). This was its last attempt")
+        listing = [*script("rk"), "group", "dead-letters", "tasks", "--profile=p"]
+        assert job in subprocess.check_output(listing, text=True)
+
+
+def test_a_second_application_gets_neither_the_queue_nor_its_jobs(tmp_path):
+    for name in ("shop", "forum"):
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "site_.py").write_text(RENDER)
+    with BlockingCluster() as cluster:
+        python(tmp_path / "shop", "-c", "import site_; site_.publish.enqueue(7)", RK_BOOTSTRAP_SERVER=cluster.bootstrap)
+        for command in (
+            [sys.executable, "-c", "import site_; site_.publish.enqueue(8)"],
+            [*script("rk"), "worker", "site_"],
+        ):
+            environment = os.environ | {"RK_BOOTSTRAP_SERVER": cluster.bootstrap}
+            options = {"capture_output": True, "text": True, "timeout": PATIENCE_S}
+            done = subprocess.run(command, cwd=tmp_path / "forum", env=environment, check=False, **options)
+            assert f"tasks.default belongs to the application {str(tmp_path / 'shop')!r}" in done.stderr
+            assert (done.returncode, done.stdout) == (1, "")
+        assert len(cluster.records(TOPIC)) == 1
 
 
 @pytest.mark.parametrize(

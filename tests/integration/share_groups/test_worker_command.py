@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from raftkafka.cli.commands.worker.new_group import prepare
+from raftkafka.cli.commands.worker.preparation import prepare
 from raftkafka.cli.main import main
 from raftkafka.client import Admin, Producer, ShareConsumer
 from raftkafka.model.api.acls import AclBinding
@@ -55,7 +55,7 @@ def exits(record):
 """
 DEFAULTS = {
     "share.auto.offset.reset": "earliest",
-    "share.retry.backoff.ms": "3000",
+    "share.isolation.level": "read_committed",
     "errors.deadletterqueue.topic.name": "dlq.g",
     "errors.deadletterqueue.copy.record.enable": "true",
 }
@@ -136,13 +136,13 @@ async def test_an_operators_configs_stay(queue, start):
 
 
 @pytest.mark.release
-async def test_an_existing_group_is_left_alone(queue, start):
+async def test_an_existing_group_gets_the_missing_configs_and_keeps_its_offsets(queue, start):
     await queue.configure({})
     await queue.put(1)
     async with queue.member() as consumer:
         consumer.acknowledge(*await polled(consumer, 1))
     await start(queue.cluster, "plain").says("takes the jobs")
-    assert await own_configs(Admin(queue.cluster.bootstrap)) == {"share.auto.offset.reset": "earliest"}
+    assert await own_configs(Admin(queue.cluster.bootstrap)) == DEFAULTS
     assert await queue.states() == [("accepted", 1)]
 
 
@@ -162,7 +162,7 @@ async def test_a_topic_that_exists_gets_letters_only_if_it_takes_them(queue, sta
 async def test_the_dead_letter_topic_has_a_legal_name_with_the_brokers_prefix():
     properties = {"errors.deadletterqueue.topic.name.prefix": "failed-"}
     async with Cluster(properties=properties) as cluster, Admin(cluster.bootstrap) as admin:
-        await prepare(admin, "shop/mail 1", ["jobs"])
+        await prepare(admin, "shop/mail 1", ["jobs"], {}, {})
         assert await admin.list_topics() == ["failed-shop-mail-1"]
 
 
@@ -196,7 +196,7 @@ async def test_without_rights_it_does_the_backlog_and_prints_commands_that_work(
             if line.startswith("rk:   rk "):
                 login = ["--bootstrap-server", cluster.bootstrap, "--command-config", tmp_path / "admin"]
                 await rk_async(*shlex.split(line)[2:], *login)
-        assert await own_configs(cluster.security.admin()) == DEFAULTS
+        assert await own_configs(cluster.security.admin()) == DEFAULTS | {"share.retry.backoff.ms": "3000"}
 
         # The library cannot read the configs either, and waits as if the group had no back-off.
         async with Producer(cluster.bootstrap, **cluster.security.options("admin", "secret")) as producer:

@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 
 from raftkafka.client import Admin, AlterableConfig, ConfigResource, Producer, ResourceType, TopicPartition
 from raftkafka.client.connection.connection import Connection
+from raftkafka.client.retry_topics import retry_topic
 from raftkafka.model import dead_letters
 from raftkafka.model.api.share_fetch import Failure
 from tests.support.share_members import ACCEPT, REJECT, RELEASE, Worker
@@ -14,6 +15,7 @@ from tests.support.waiting import eventually
 
 JOBS = TopicPartition("jobs", 0)
 LETTERS = TopicPartition("dlq.jobs", 0)
+RETRIES = TopicPartition("__retry.g.jobs", 0)
 TAKES_LETTERS = {"errors.deadletterqueue.group.enable": "true"}
 CONFIGS = {
     "share.auto.offset.reset": "earliest",
@@ -40,7 +42,7 @@ async def worker(bootstrap: str, name: str = "ann", group: str = "g") -> AsyncIt
     link = await Connection.open(host, int(port), client_id="app")
     try:
         member = Worker(link, group, name)
-        await member.join(JOBS.topic)
+        await member.join(JOBS.topic, retry_topic(group, JOBS.topic))
         yield member
     finally:
         await link.close()

@@ -38,6 +38,7 @@ class Queue:
     async def member(self, **options):
         options.setdefault("on_acknowledgement_failed", self.failures.append)
         options.setdefault("redelivery_delay_ms", 10)
+        options.setdefault("set_up_group", False)
         async with ShareConsumer(self.cluster.bootstrap, group_id="g", **options) as consumer:
             consumer.subscribe(["jobs"])
             yield consumer

@@ -9,7 +9,7 @@ from typing import Final
 
 import pytest
 
-from raftkafka.cli.cluster_choice import VARIABLES
+from raftkafka.operations.cluster_variables import VARIABLES
 
 _OF_PACKAGE_CLIENTS: Final = ("go", "pip")
 """These programs find the addresses of their registries below XDG_CONFIG_HOME."""

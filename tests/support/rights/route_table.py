@@ -304,7 +304,12 @@ CALLS = {
     "POST /groups/{group}/redrive": [
         Call(
             "/groups/workers/redrive",
-            LETTERS | {"READ GROUP workers.redrive": 403, "WRITE TOPIC orders": 403},
+            LETTERS
+            | {
+                "READ GROUP workers.redrive": 403,
+                "DESCRIBE TOPIC orders": 403,
+                "WRITE TOPIC __retry.workers.orders": 403,
+            },
             {},
             locks=True,
         )

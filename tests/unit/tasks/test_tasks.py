@@ -7,14 +7,20 @@ import json
 import subprocess
 import sys
 import threading
+from collections import OrderedDict
 from datetime import datetime, timedelta
 from decimal import Decimal
+from http import HTTPMethod, HTTPStatus
 
 import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
-from raftkafka.client import ShareRecord
+from raftkafka.client import ApiError, ShareRecord
 from raftkafka.tasks import InMemoryQueue, RejectRecord, RetryLater, WaitingJob, current_job, in_memory, task
+from raftkafka.tasks.calls import Call, call_in
 from raftkafka.tasks.running import run_job
+from tests.support.example_counts import examples
 
 HOUR = timedelta(hours=1)
 calls = []
@@ -52,12 +58,12 @@ def queue():
         yield queue
 
 
-def test_a_job_runs_only_when_asked_and_gets_its_arguments_as_json(queue):
+def test_a_job_runs_only_when_asked_and_gets_its_arguments(queue):
     enqueued = note.enqueue((1, 2.5), None, self={"ü": [True]})
     assert (enqueued.topic, calls) == ("tasks.default", [])
-    assert queue.jobs == [WaitingJob(note.name, [[1, 2.5], None], {"self": {"ü": [True]}}, timedelta(0))]
+    assert queue.jobs == [WaitingJob(note.name, [(1, 2.5), None], {"self": {"ü": [True]}}, timedelta(0))]
     queue.run()
-    assert (calls, queue.jobs) == ([(([1, 2.5], None), {"self": {"ü": [True]}})], [])
+    assert (calls, queue.jobs) == ([(((1, 2.5), None), {"self": {"ü": [True]}})], [])
 
 
 def test_a_direct_call_is_no_job(queue):
@@ -140,6 +146,11 @@ def circle():
         ({1}, "a value of type set"),
         ({1: 2}, "a key of type int"),
         (float("nan"), "the float nan"),
+        (OrderedDict(), "a value of type OrderedDict"),
+        ([HTTPMethod.GET], "a value of type HTTPMethod"),
+        ({HTTPMethod.GET: 1}, "a key of type HTTPMethod"),
+        (HTTPStatus.OK, "a value of type HTTPStatus"),
+        (WaitingJob("", [], {}, 0), "a value of type WaitingJob"),
         (circle(), "more than 100 levels"),
     ],
 )
@@ -149,6 +160,55 @@ def test_an_argument_that_is_not_json_is_refused(queue, value, found):
     with pytest.raises(TypeError, match="argument 'named' of task"):
         note.enqueue(named=value)
     assert not queue.jobs
+
+
+TEXTS = st.text(st.characters() | st.sampled_from("\ud83d\ude00"), max_size=4)
+VALUES = st.recursive(
+    st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | TEXTS,
+    lambda inner: st.lists(inner) | st.lists(inner).map(tuple) | st.dictionaries(TEXTS, inner),
+    max_leaves=8,
+)
+
+
+@settings(max_examples=examples(300))
+@given(st.lists(VALUES, max_size=3), st.dictionaries(TEXTS, VALUES, max_size=3))
+def test_arguments_arrive_equal_in_value_and_type(args, kwargs):
+    arrived = call_in(Call("1", "t", args, kwargs).encoded())
+    assert repr((arrived.args, arrived.kwargs)) == repr((args, kwargs))
+
+
+def test_text_takes_its_bytes_in_utf_8_and_a_larger_job_is_refused(queue):
+    note.enqueue("가" * 300_000)
+    doubled = ["x" * 1_000]
+    for _ in range(60):
+        doubled = [doubled, doubled]
+    for value in ("가" * 400_000, doubled):
+        with pytest.raises(ApiError, match="MESSAGE_TOO_LARGE: a job of task"):
+            note.enqueue(value)
+    assert len(queue.jobs) == 1
+
+
+@task
+def first_of_none():
+    next(iter([]))
+
+
+@task
+async def in_a_group():
+    async def step():
+        flaky(1)
+
+    async with asyncio.TaskGroup() as group:
+        group.create_task(step())
+
+
+async def test_an_async_test_gets_a_stop_iteration_and_a_retry_from_a_task_group(queue):
+    first_of_none.enqueue()
+    with pytest.raises(RuntimeError, match="StopIteration"):
+        await queue.arun()
+    in_a_group.enqueue()
+    await queue.arun(advance=HOUR)
+    assert [each.attempt for each in calls] == [1, 2]
 
 
 def test_wrong_calls_are_refused(queue):
@@ -190,7 +250,16 @@ def record_of(value, attempt=1):
 
 
 @pytest.mark.parametrize(
-    "value", [None, b"\xff", b"[]", b"[" * 100_000, b'{"id": "1", "task": [], "args": [], "kwargs": {}}'], ids=range(5)
+    "value",
+    [
+        None,
+        b"\xff",
+        b"[]",
+        b"[" * 100_000,
+        b'{"id": "1", "task": [], "args": [], "kwargs": {}}',
+        b'{"id": "1", "task": "t", "args": [], "kwargs": {}, "tuples": 1}',
+    ],
+    ids=range(6),
 )
 def test_a_record_that_is_no_job_is_rejected(value):
     with pytest.raises(RejectRecord, match="no job of a task"):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -12,6 +12,8 @@ from raftkafka.terminal.output import as_json, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.dead_letters import DeadLetter
+
+_COLUMNS: Final = ("TOPIC", "PARTITION", "OFFSET", "DELIVERIES")
 
 
 @click.command("dead-letters")
@@ -31,12 +33,26 @@ def dead_letters(name: str, topic: str | None, limit: int, bootstrap_server: str
     letters, is_truncated = found[:limit], len(found) > limit
     if json:
         as_json({"group": name, "letters": [_document(each) for each in letters], "truncated": is_truncated})
+    elif any(jobs := [_job(each) for each in letters]):
+        rows = [[*row[:-1], job or "-", row[-1]] for row, job in zip(map(_row, letters), jobs, strict=True)]
+        table((*_COLUMNS, "JOB", "ERROR"), rows)
     elif letters:
-        table(("TOPIC", "PARTITION", "OFFSET", "DELIVERIES", "ERROR"), map(_row, letters))
+        table((*_COLUMNS, "ERROR"), map(_row, letters))
     else:
         line(f"No dead letters of group {name} wait.")
     if is_truncated:
         say("more letters wait: raise --limit to see them")
+
+
+def _job(letter: DeadLetter) -> str | None:
+    """The id and the task, if the letter is that of a task's job."""
+    from raftkafka.client.share.errors import RejectRecord
+    from raftkafka.tasks.calls import call_in
+
+    try:
+        return str(call_in(letter.value)).removeprefix("job ")
+    except RejectRecord:
+        return None
 
 
 def _row(letter: DeadLetter) -> list[object]:
@@ -58,6 +74,7 @@ def _document(letter: DeadLetter) -> dict[str, Any]:
         "source_partition": None if letter.source is None else letter.source.partition,
         "source_offset": letter.source_offset,
         "delivery_count": letter.delivery_count,
+        "job": _job(letter),
         "cause": letter.cause,
         "error_type": letter.error_type,
         "error_text": letter.error_text,

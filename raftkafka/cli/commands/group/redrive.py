@@ -18,24 +18,12 @@ if TYPE_CHECKING:
 @click.argument("name", metavar="GROUP")
 @click.option("--from", "topic", metavar="TOPIC", help="The dead-letter topic.  [default: the group's]")
 @click.option("--dry-run", is_flag=True, help="Only show what would be sent.")
-@click.option(
-    "--overwrite-newer", is_flag=True, help="In a compacted topic, also send records whose keys have changed."
-)
 @cluster_options
-def redrive(
-    name: str,
-    topic: str | None,
-    dry_run: bool,
-    overwrite_newer: bool,
-    bootstrap_server: str,
-    timeout_ms: int,
-    json: bool,
-) -> int:
+def redrive(name: str, topic: str | None, dry_run: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> int:
     """Send a share group's dead letters back.
 
-    Produces each failed record to its partition again, where every group gets it. Continues where the last run ended.
-    Waits while another run is sending. In a compacted topic, skips records whose keys have newer values.
-    Names each letter that cannot be sent back, and then exits with 1.
+    Produces each failed record to the group's retry topic, so that no other group gets it. Continues where the last
+    run ended. Waits while another run is sending. Names each letter that cannot be sent back, and then exits with 1.
     """
     from raftkafka.terminal.session import run, told_when_slow
 
@@ -45,11 +33,7 @@ def redrive(
             with told_when_slow(servers, timeout_ms):  # the run itself may take any time
                 await admin.known_topics([])
             return await admin.redrive_dead_letters(
-                name,
-                topic=topic,
-                dry_run=dry_run,
-                overwrite_newer=overwrite_newer,
-                on_skipped=lambda skipped: say(str(skipped)),
+                name, topic=topic, dry_run=dry_run, on_skipped=lambda skipped: say(str(skipped))
             )
 
     done = run(send())
@@ -62,8 +46,8 @@ def redrive(
         line(f"No dead letters of group {name} wait in {done.topic}.")
     if done.skipped_count:
         say(f"letters that cannot be sent back: {done.skipped_count}; they stay in {done.topic}")
-    if done.outdated and dry_run:
-        say(f"letters that would set keys of a compacted topic back: {done.outdated}; --overwrite-newer sends them")
+    if done.retry_topics and not dry_run:
+        say(f"the records are in {', '.join(done.retry_topics)}, to which Kafka's clients must subscribe")
     if dry_run:
         say("nothing was sent: this is a dry run")
     return 1 if done.skipped_count else 0
@@ -78,8 +62,7 @@ def _document(name: str, done: Redriven, *, dry_run: bool) -> dict[str, Any]:
             {"topic": each.topic, "partition": each.partition, "records": count} for each, count in done.sent.items()
         ],
         "repeated": done.repeated,
-        "outdated": done.outdated,
-        "unchecked": list(done.unchecked),
+        "retry_topics": list(done.retry_topics),
         "skipped_count": done.skipped_count,
         "skipped": [
             {"partition": each.partition.partition, "offset": each.offset, "reason": each.reason}

@@ -22,6 +22,7 @@ from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.api.share_state import DescribedSharePartition, UnfinishedRecords
 from raftkafka.model.errors import ApiError
 from raftkafka.model.escaping import shell_command
+from raftkafka.model.topics import RETRY_PREFIX
 from raftkafka.terminal.output import say, sentence
 
 _RANGES_SHOWN: Final = 5
@@ -84,6 +85,8 @@ def _of_group(found: GroupReport) -> Iterator[Cause]:
         subscribed = {name for each in members for name in each.topics}
         known = {each.partition.topic for each in found.partitions}
         for name in sorted(subscribed - known):
+            if name.startswith(RETRY_PREFIX):
+                continue  # the first retry creates it
             yield Cause("no_topic", None, f"Members subscribe to the topic {name}, which does not exist.")
         for name in sorted({each.partition.topic for each in found.partitions if each.lag} - subscribed):
             yield Cause("no_members", None, f"No member subscribes to {name}, which has unfinished records.")

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import os
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import click
 
@@ -12,8 +13,6 @@ from raftkafka.model.encoding.fields import INT32_MAX
 
 if TYPE_CHECKING:
     from raftkafka.client.share.settings import CancelOverdue
-
-TASKS_GROUP: Final = "tasks"
 
 
 @click.command()
@@ -27,7 +26,7 @@ TASKS_GROUP: Final = "tasks"
 @click.option(
     "--group",
     metavar="GROUP",
-    help=f"The share group, whose workers divide the jobs. For tasks, the default is {TASKS_GROUP}.",
+    help="The share group, whose workers divide the jobs. For tasks, the default is tasks.",
 )
 @click.option(
     "--concurrency",
@@ -84,26 +83,28 @@ def worker(
     decorator raftkafka.tasks.task. A plain or async FUNCTION gets each record, and needs --topic and --group. A job is
     done when its function returns, and is retried when it raises.
 
-    A new group starts at the earliest job, and gets a back-off and a dead-letter topic. --attempts and --backoff-ms also
-    change a group that exists, for all its workers. The first signal lets the running jobs finish, and the second cancels
+    Unless it is configured otherwise, the group starts at the earliest job, reads only committed ones, and gets a back-off
+    and a dead-letter topic. --attempts and --backoff-ms change the group for all its workers. The first signal lets the running jobs finish, and the second cancels
     them.
     """
     from raftkafka.cli.admin import admin_of
+    from raftkafka.cli.cluster_choice import as_variables
     from raftkafka.cli.command_config import client_options
     from raftkafka.cli.commands.worker.function import load
-    from raftkafka.cli.commands.worker.new_group import prepare
-    from raftkafka.cli.commands.worker.queues import provide
+    from raftkafka.cli.commands.worker.preparation import prepare
     from raftkafka.cli.commands.worker.retry_options import configs_of
     from raftkafka.cli.commands.worker.shift import Shift
     from raftkafka.client.share.consumer import ShareConsumer
     from raftkafka.model.topics import why_illegal
+    from raftkafka.tasks.calls import DEFAULT_GROUP
     from raftkafka.tasks.connection import use_in_worker
     from raftkafka.tasks.registry import REGISTRY
+    from raftkafka.tasks.running import describe_job, run_job
 
     if ":" in function and (not topic or group is None):
         raise click.MissingParameter(param_hint="'--group'" if topic else "'--topic'", param_type="option")
     if group is None:
-        group = TASKS_GROUP
+        group = DEFAULT_GROUP
     for name in topic:
         if (why := why_illegal(name)) is not None:
             raise click.BadParameter(why, param_hint="--topic")
@@ -119,18 +120,20 @@ def worker(
         connect_timeout_ms=min(timeout_ms, CONNECT_TIMEOUT_MS_MAX),
         # A typo must not create a topic.
         allow_auto_create_topics=False,
+        set_up_group=False,  # `prepare` does it, before the worker reports that it is ready
         **client_options(),
     )
     use_in_worker({"bootstrap_servers": bootstrap_server, **client_options()})
+    os.environ.update(for_children := as_variables(bootstrap_server))
     handler = load(function)
-    topics = list(dict.fromkeys(topic)) or sorted(REGISTRY.topics)
+    os.environ.update(for_children)  # the module may have loaded its own
+    queues = REGISTRY.queues() if handler is run_job else {}
+    topics = list(dict.fromkeys(topic)) or sorted(queues)
 
     async def prepare_group() -> None:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
-            if not topic:
-                await provide(admin, topics)
-            await prepare(admin, group, topics, configs_of(attempts, backoff_ms))
+            await prepare(admin, group, topics, queues, configs_of(attempts, backoff_ms))
 
-    work = partial(consumer.run, handler, concurrency=concurrency)
+    work = partial(consumer.run, handler, concurrency=concurrency, describe=describe_job if queues else None)
     ready = f"{function} takes the jobs of {', '.join(topics)} in group {group}"
     return Shift(consumer, topics, ready=ready).run(prepare_group, work)

@@ -44,6 +44,7 @@ def load(name: str) -> Handler:
     if not colon:
         if len(REGISTRY) == tasks_before:
             raise click.BadParameter(f"{name} defines no task with raftkafka.tasks.task", param_hint=_HINT)
+        REGISTRY.check()
         return run_job
     try:
         handler: Handler = attrgetter(path)(module)

@@ -10,8 +10,9 @@ from collections.abc import Mapping
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.configs import ConfigResource
+from raftkafka.client.admin.job_topics import own_configs
 from raftkafka.client.share.rules import BACKOFF, LIMIT
-from raftkafka.model.api.configs import AlterableConfig, ConfigSource, ResourceType
+from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.terminal.output import say
 
@@ -20,19 +21,12 @@ def configs_of(attempts: int | None, backoff_ms: int | None) -> dict[str, str]:
     return {name: str(value) for name, value in ((LIMIT, attempts), (BACKOFF, backoff_ms)) if value is not None}
 
 
-async def own_configs(admin: Admin, group: str) -> dict[str, str]:
-    """The configs that are set on the group itself. Raises ApiError."""
-    resource = ConfigResource(ResourceType.GROUP, group)
-    configs = (await admin.describe_configs([resource]))[resource]
-    return {each.name: each.value or "" for each in configs if each.source == ConfigSource.DYNAMIC_GROUP_CONFIG}
-
-
 async def apply(admin: Admin, group: str, wanted: Mapping[str, str]) -> None:
     """A group that has these values needs no change, and so no ALTER_CONFIGS. Raises ApiError."""
     if not wanted:
         return
     try:
-        own = await own_configs(admin, group)
+        own = await own_configs(admin, ConfigResource(ResourceType.GROUP, group))
     except ApiError as error:
         if error.code is not ErrorCode.GROUP_AUTHORIZATION_FAILED:
             raise

@@ -417,7 +417,7 @@ export default {
   "share.letters.no_topic": "errors.deadletterqueue.topic.name is not set",
   "redrive": "Redrive",
   "redrive.title": "Redrive the dead letters of {group}",
-  "redrive.text": "Each failed record is written to its partition again, so every group that reads the topic gets it again. Letters that an earlier redrive has passed are left out. In a compacted topic, so are records whose keys have newer values.",
+  "redrive.text": "Each failed record is written to this group's retry topic, so no other group gets it. Workers that use Kafka's clients must subscribe to that topic. Letters that an earlier redrive has passed are left out.",
   "redrive.preview": "Records to send: {count}",
   "redrive.preview.more": "Records to send: at least {count}",
   "redrive.run": "Send back",

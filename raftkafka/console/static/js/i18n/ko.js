@@ -417,7 +417,7 @@ export default {
   "share.letters.no_topic": "errors.deadletterqueue.topic.name이 설정되지 않음",
   "redrive": "재전송",
   "redrive.title": "{group}의 데드 레터 재전송",
-  "redrive.text": "실패한 레코드를 원래 파티션에 다시 씁니다. 그 토픽을 읽는 모든 그룹이 레코드를 다시 받습니다. 이전 재전송에서 처리한 데드 레터는 제외됩니다. 컴팩션 토픽에서는 키에 더 새로운 값이 있는 레코드도 제외됩니다.",
+  "redrive.text": "실패한 레코드를 이 그룹의 재시도 토픽에 씁니다. 다른 그룹은 받지 않습니다. Kafka 클라이언트를 쓰는 워커는 그 토픽을 구독해야 합니다. 이전 재전송에서 처리한 데드 레터는 제외됩니다.",
   "redrive.preview": "보낼 레코드: {count}개",
   "redrive.preview.more": "보낼 레코드: {count}개 이상",
   "redrive.run": "다시 보내기",

@@ -1,4 +1,4 @@
-"""The calls of `Admin` that a redrive makes. Layer 3."""
+"""The calls of `Admin` that redrives and the setup of topics for jobs make. Layer 3."""
 
 from __future__ import annotations
 
@@ -10,12 +10,23 @@ from raftkafka.client.admin.group_descriptions import GroupDescription
 from raftkafka.client.admin.share_groups import ShareOffset
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
-from raftkafka.model.api.configs import DescribedConfig
+from raftkafka.model.api.configs import AlterableConfig, DescribedConfig
 from raftkafka.model.api.offsets import ListOffsetsPartitionResponse
+from raftkafka.model.api.topics import CreatedTopic
 
 
-class RedriveCalls(Protocol):
+class AdminCalls(Protocol):
     async def describe_topics(self, names: Iterable[str], /) -> Sequence[TopicMetadata]: ...
+
+    async def known_topics(self, names: Iterable[str], /) -> Sequence[TopicMetadata]: ...
+
+    async def create_topic(
+        self, name: str, /, *, replication_factor: int, configs: Mapping[str, str]
+    ) -> CreatedTopic: ...
+
+    async def alter_configs(self, changes: Mapping[ConfigResource, Sequence[AlterableConfig]], /) -> None: ...
+
+    async def describe_topic_config(self, name: str, topics: Iterable[str], /) -> Mapping[str, str | None]: ...
 
     async def describe_configs(
         self, resources: Iterable[ConfigResource], /

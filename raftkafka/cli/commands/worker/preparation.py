@@ -1,0 +1,82 @@
+"""Prepares the queues and the group of `rk worker`, and says what it has done. Layer 5."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+
+from raftkafka.cli.commands.worker import retry_options
+from raftkafka.client.admin.admin import Admin
+from raftkafka.client.admin.job_topics import is_refusal
+from raftkafka.client.share.group_setup import GroupSetup
+from raftkafka.model.api.configs import AlterableConfig, AlterOperation
+from raftkafka.model.errors import ApiError, ConfigurationError
+from raftkafka.model.queues import GROUPS_CONFIG, groups_of
+from raftkafka.tasks.application import VARIABLE
+from raftkafka.tasks.calls import DEFAULT_GROUP
+from raftkafka.tasks.queues import Queue, check_known
+from raftkafka.terminal.output import say, sentence
+
+
+async def prepare(
+    admin: Admin, group: str, topics: Sequence[str], queues: Mapping[str, Collection[str]], given: Mapping[str, str]
+) -> None:
+    """`queues` has the applications of the tasks' topics, and `given` the configs that the worker's options ask for.
+
+    Raises:
+        ApiError: the cluster does not respond, the user may not describe the group, or `given` is refused.
+        ConfigurationError: a queue belongs to another application, or this one needs a name.
+    """
+    await admin.describe_groups([group])
+    for topic in topics:
+        if topic in queues:
+            await _provide(admin, topic, group, _only(queues[topic], topic))
+    await retry_options.apply(admin, group, given)
+    known = {each.name for each in await admin.known_topics(topics)}
+    for topic in topics:
+        if topic not in known:
+            say(f"the topic {topic} does not exist yet, or this user may not read it")
+    setup = GroupSetup(admin, group, note=say, warn=say)
+    if await setup.configure(given):
+        await setup.start_at_earliest(topics)
+
+
+def _only(applications: Collection[str], topic: str) -> str:
+    if len(applications) > 1:
+        names = " and ".join(map(repr, sorted(applications)))
+        raise ConfigurationError(f"the applications {names} both use {topic}. If they are one, set {VARIABLE}")
+    return next(iter(applications))
+
+
+async def _provide(admin: Admin, topic: str, group: str, application: str) -> None:
+    """A refusal does not end the worker, which takes the jobs once an operator has created the topic."""
+    check_known(application, admin._bootstrap)
+    queue = Queue(admin, topic, group, application)
+    with _unless_refused(f"cannot create the topic {topic}", f"If it is missing, run: {queue.creation}"):
+        if await queue.create():
+            say(f"created the topic {topic}")
+            return
+        if (own := await queue.claim()) is None:
+            return
+        with _unless_refused(f"retention may delete the waiting jobs of {topic}", f"Run: {queue.keeping}"):
+            await queue.keep(own)
+            if group != DEFAULT_GROUP and DEFAULT_GROUP in groups_of(own):
+                with suppress(ApiError):  # the topic then keeps all jobs, and the cluster's status names the group
+                    await _release_default_group(admin, queue)
+
+
+async def _release_default_group(admin: Admin, queue: Queue) -> None:
+    """`enqueue` names that group in a new queue. If it has never read there, it would keep all jobs for ever."""
+    offsets = await admin.list_share_group_offsets(DEFAULT_GROUP)
+    if not any(place.topic == queue.name and each.start_offset is not None for place, each in offsets.items()):
+        await queue.alter(AlterableConfig(name=GROUPS_CONFIG, operation=AlterOperation.SUBTRACT, value=DEFAULT_GROUP))
+
+
+@contextmanager
+def _unless_refused(problem: str, remedy: str) -> Iterator[None]:
+    try:
+        yield
+    except ApiError as error:
+        if not is_refusal(error):
+            raise
+        say(f"{problem} ({sentence(error)}). {remedy}")

@@ -1,0 +1,155 @@
+"""Creates the topics for jobs: queues, retry topics and dead-letter topics. Layer 3.
+
+Invariants: such a topic keeps what its group has not finished, from its creation on. A retention that an operator has
+chosen for an older topic stays. Each call can be repeated, and several processes may make it at once.
+"""
+
+from __future__ import annotations
+
+from asyncio.tasks import sleep
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from raftkafka.client.admin.configs import ConfigResource
+from raftkafka.client.retry_topics import retry_topic
+from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ConfigSource, ResourceType
+from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.escaping import shell_command
+from raftkafka.model.queues import GROUPS_CONFIG, group_item, groups_of
+
+if TYPE_CHECKING:
+    from raftkafka.client.admin.admin_calls import AdminCalls
+
+COPY_MAX_BYTES: Final = 64 << 20
+"""The size limit in retry and dead-letter topics. A copy has more headers than its record, and is not compressed."""
+ROOM_FOR_COPIES: Final = {"max.message.bytes": str(COPY_MAX_BYTES)}
+_RETENTIONS: Final = ("retention.ms", "retention.bytes")
+_KEEP_ALL: Final = dict.fromkeys(_RETENTIONS, str(10**18))
+"""Stands in for `GROUPS_CONFIG` until the cluster has its feature level. Unlike -1, it is no operator's choice."""
+_MIN_ISR: Final = "min.insync.replicas"
+_OWN: Final = (ConfigSource.DYNAMIC_TOPIC_CONFIG, ConfigSource.DYNAMIC_GROUP_CONFIG)
+_UNKNOWN_CONFIG: Final = (ErrorCode.INVALID_CONFIG, ErrorCode.UNSUPPORTED_VERSION)
+_LOOKS_MAX: Final = 50
+_LOOK_S: Final = 0.1
+
+
+def is_refusal(error: ApiError) -> bool:
+    """Whether only an operator can remove the cause. Any other error may pass."""
+    return not error.code.retriable and error.code is not ErrorCode.BROKER_NOT_AVAILABLE
+
+
+class JobTopic:
+    """The topic `name`, whose records wait for the share group `group`. All calls raise ApiError.
+
+    It is created with `configs`, and with the `newer` ones unless the cluster's feature level is too low for them.
+    """
+
+    def __init__(
+        self,
+        admin: AdminCalls,
+        name: str,
+        group: str,
+        configs: Mapping[str, str],
+        *,
+        newer: Mapping[str, str] | None = None,
+    ) -> None:
+        self.name = name
+        self._admin = admin
+        self._group = group
+        self._configs = configs
+        self._newer = {GROUPS_CONFIG: group_item(group), **(newer or {})}
+
+    @property
+    def creation(self) -> str:
+        """The command with which an operator creates it."""
+        configs = {**self._configs, **self._newer}
+        return shell_command("rk topic create", self.name, config=[f"{key}={each}" for key, each in configs.items()])
+
+    @property
+    def keeping(self) -> str:
+        """The command that does what `keep` does."""
+        return shell_command("rk config set", f"{GROUPS_CONFIG}+={group_item(self._group)}", topic=self.name)
+
+    async def create(self, replication_factor: int = -1) -> bool:
+        """Returns False if it exists already."""
+        if await self._admin.known_topics([self.name]):
+            return False
+        try:
+            return await self._create(replication_factor, self._newer)
+        except ApiError as error:
+            if error.code not in _UNKNOWN_CONFIG:
+                raise
+        return await self._create(replication_factor, _KEEP_ALL)
+
+    async def _create(self, replication_factor: int, keeping: Mapping[str, str]) -> bool:
+        configs = {**self._configs, **keeping}
+        try:
+            await self._admin.create_topic(self.name, replication_factor=replication_factor, configs=configs)
+        except ApiError as error:
+            if error.code is not ErrorCode.TOPIC_ALREADY_EXISTS:
+                raise
+            return False
+        return True
+
+    async def own_configs(self) -> dict[str, str]:
+        """It waits for a node that has not heard of a new topic yet."""
+        for _ in range(_LOOKS_MAX):
+            try:
+                return await own_configs(self._admin, ConfigResource(ResourceType.TOPIC, self.name))
+            except ApiError as error:
+                if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+                    raise
+            await sleep(_LOOK_S)
+        raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"the topic {self.name} has not appeared")
+
+    async def keep(self, own: Mapping[str, str]) -> None:
+        """Make a topic that has the configs `own` keep the group's records."""
+        groups, stand_ins = groups_of(own), [key for key, each in _KEEP_ALL.items() if own.get(key) == each]
+        is_chosen = any(key in own and key not in stand_ins for key in (GROUPS_CONFIG, *_RETENTIONS))
+        if self._group in groups or (is_chosen and not groups):
+            return
+        added = AlterableConfig(name=GROUPS_CONFIG, operation=AlterOperation.APPEND, value=group_item(self._group))
+        removed = [AlterableConfig(name=key, operation=AlterOperation.DELETE) for key in stand_ins]
+        try:
+            await self.alter(added, *removed)
+        except ApiError as error:
+            if error.code not in _UNKNOWN_CONFIG:
+                raise
+            if not stand_ins:
+                await self.alter(*[AlterableConfig(name=key, value=each) for key, each in _KEEP_ALL.items()])
+
+    async def alter(self, *changes: AlterableConfig) -> None:
+        await self._admin.alter_configs({ConfigResource(ResourceType.TOPIC, self.name): changes})
+
+
+async def own_configs(admin: AdminCalls, resource: ConfigResource) -> dict[str, str]:
+    """The configs that are set on the topic or group itself. Raises ApiError."""
+    configs = (await admin.describe_configs([resource]))[resource]
+    return {each.name: each.value or "" for each in configs if each.source in _OWN}
+
+
+async def provide_retry_topic(admin: AdminCalls, group: str, source: str) -> str:
+    """Create the group's retry topic for `source` if it is missing, as durable as that topic. Raises ApiError."""
+    configs = dict(ROOM_FOR_COPIES)
+    topic = JobTopic(admin, retry_topic(group, source), group, configs)
+    known = {each.name: each for each in await admin.known_topics([source, topic.name])}
+    if topic.name in known:
+        with suppress(ApiError):  # few users may change it, and its creator has done what was possible
+            await topic.keep(await topic.own_configs())
+        return topic.name
+    replicas = -1
+    if source in known:
+        replicas = min([len(each.replica_nodes) for each in known[source].partitions])
+        if least := (await admin.describe_topic_config(_MIN_ISR, [source])).get(source):
+            configs[_MIN_ISR] = least
+    try:
+        await topic.create(replicas)
+    except ApiError as error:
+        if not is_refusal(error):
+            raise
+        text = f"cannot create or use the retry topic {topic.name} ({error.message or error.code.name})"
+        raise ApiError(
+            error.code, f"{text}. Allow this user to write it, and if it is missing: {topic.creation}"
+        ) from None
+    return topic.name
