@@ -31,10 +31,10 @@ class Worker:
         self.member_epoch = self.member_epoch if response.error_code else response.member_epoch
         return response
 
-    async def join(self, topic: str):
+    async def join(self, *topics: str):
         async def joined():
             await self.ask(FindCoordinator(coordinator_keys=(self.ids["group_id"],)))
-            response = await self.beat(member_epoch=0, subscribed_topic_names=(topic,))
+            response = await self.beat(member_epoch=0, subscribed_topic_names=topics)
             return None if response.error_code.retriable else response
 
         response = await eventually(joined, "the member joins")

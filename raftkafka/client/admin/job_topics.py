@@ -106,7 +106,7 @@ class JobTopic:
     async def keep(self, own: Mapping[str, str]) -> None:
         """Make a topic that has the configs `own` keep the group's records."""
         groups, stand_ins = groups_of(own), [key for key, each in _KEEP_ALL.items() if own.get(key) == each]
-        is_chosen = any(key in own and key not in stand_ins for key in (GROUPS_CONFIG, *_RETENTIONS))
+        is_chosen = any(key in own and key not in stand_ins for key in _RETENTIONS)
         if self._group in groups or (is_chosen and not groups):
             return
         added = AlterableConfig(name=GROUPS_CONFIG, operation=AlterOperation.APPEND, value=group_item(self._group))

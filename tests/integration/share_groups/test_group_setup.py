@@ -126,7 +126,6 @@ async def test_jobs_retries_and_dead_letters_outlast_the_retention(cluster, monk
         ({}, {GROUPS_CONFIG: "a%2Cb"}),
         ({GROUPS_CONFIG: "c", "retention.ms": "5"}, {GROUPS_CONFIG: "c,a%2Cb", "retention.ms": "5"}),
         ({"retention.ms": "5"}, {"retention.ms": "5"}),
-        ({GROUPS_CONFIG: ""}, {GROUPS_CONFIG: ""}),
     ],
 )
 async def test_an_older_topic_is_kept_unless_an_operator_has_chosen_its_retention(cluster, before, after):

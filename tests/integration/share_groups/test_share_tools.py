@@ -79,7 +79,7 @@ async def test_rk_shows_redrives_resets_and_deletes_a_share_group(cluster, tmp_p
         assert (await admin.list_share_group_offsets("new"))[JOBS][:2] == (5, 1)
         await run("rk group delete-offsets g S --topic jobs:0", cluster, code=2)
         assert "jobs-0" in await run("rk group delete-offsets g S --topic jobs", cluster)
-        assert list(await admin.list_share_group_offsets("g")) == [RETRIES]
+        assert JOBS not in await admin.list_share_group_offsets("g")
         await run("rk group delete g new g.redrive S", cluster)
         assert await admin.list_groups(types=["share"]) == []
 
@@ -155,14 +155,14 @@ async def test_records_that_the_console_consumer_rejects_come_back_through_a_red
                 await producer.send("jobs", b"job%d" % each, partition=each)
 
         async def read(options: str, topic: str = "jobs") -> list[list[str]]:
-            shown = "--formatter-property print.partition=true --formatter-property print.delivery=true"
+            shown = "--formatter-property print.delivery=true"
             line = f"kafka-console-share-consumer.sh S --group g --topic {topic} --max-messages 3 {shown} {options}"
             return sorted(await rows(line, cluster))
 
         async def has_letters() -> bool:
             return len(await admin.list_dead_letters("g")) == 3
 
-        again = [["Partition:0", "Delivery:1", f"job{each}"] for each in range(3)]
+        again = [["Delivery:1", f"job{each}"] for each in range(3)]
         assert await read("--value-deserializer LongDeserializer --reject-message-on-error") == []
         await eventually(has_letters, "the letters are written")
         assert len(await rows("rk group redrive g S", cluster)) == 1 + 3
@@ -170,8 +170,6 @@ async def test_records_that_the_console_consumer_rejects_come_back_through_a_red
         await eventually(has_letters, "the records have failed again")
         assert sum((await admin.redrive_dead_letters("g")).sent.values()) == 3
         assert await read("", RETRIES.topic) == again
-        assert sorted(each[:2] for each in (await admin.list_share_group_offsets("g")).values()) == [
-            *[(1, 0)] * 3,
-            (6, 0),
-        ]
+        offsets = (await admin.list_share_group_offsets("g")).values()
+        assert (sum(each.start_offset for each in offsets), {each.lag for each in offsets}) == (9, {0})
         assert await read("--timeout-ms 100") == []

@@ -98,7 +98,7 @@ controller_api = partial(api, at_controller=True)
 
 def id_of(topic):
     """The name shows in the text of a request that has only the id."""
-    return topic.encode().ljust(16, b"-")
+    return topic.encode()[:16].ljust(16, b"-")
 
 
 def batch(attributes=0, **producer):

@@ -63,11 +63,11 @@ async def test_enqueue_waits_only_for_its_timeout_and_an_ended_cluster_leaves_no
     async with Cluster() as cluster:
         monkeypatch.setenv("RK_BOOTSTRAP_SERVER", cluster.bootstrap)
         producer = shared_producer()
-        await cluster.delay("CreateTopics", 0.3)
+        await cluster.delay("CreateTopics", 300)
         with pytest.raises(ApiError, match="nothing was enqueued"):
             await asyncio.to_thread(impatient.enqueue)
         await ping.aenqueue()
-        await cluster.delay("Produce", 0.3)
+        await cluster.delay("Produce", 300)
         with pytest.raises(ApiError, match="the job may still be stored"):
             await impatient.aenqueue()
         await asyncio.to_thread(producer.stop)

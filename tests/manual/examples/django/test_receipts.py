@@ -8,6 +8,7 @@ from pathlib import Path
 import django
 import pytest
 from django.core.exceptions import ImproperlyConfigured
+from django.http import QueryDict
 from django.test import override_settings
 
 from raftkafka.django import Backend
@@ -78,7 +79,7 @@ def test_a_task_asks_for_a_later_attempt(tasks, cluster, work, tmp_path):
     work(1)
     (tmp_path / "printer").mkdir()
     cluster.advance(3600)
-    work(2)
+    work(1, f"__retry.{GROUP}.{TOPIC}")
     assert (tmp_path / "printer" / result.id).read_text() == "attempt 2"
 
 
@@ -95,9 +96,25 @@ def test_a_function_that_is_no_task_is_not_called(work, tmp_path):
     assert not (tmp_path / "made").exists()
 
 
+def test_a_receiver_that_fails_does_not_repeat_the_job(tasks, cluster, work, tmp_path):
+    result = tasks.note_time.enqueue(str(tmp_path / "times"))
+    work(1)
+    assert (tmp_path / "times").read_text() == f"{result.enqueued_at}\n"
+    assert cluster.records("dlq.tasks") == []
+
+
+def test_form_data_is_refused_because_it_would_lose_values(tasks):
+    with pytest.raises(TypeError, match="a value of type QueryDict"):
+        tasks.discard_receipt.enqueue(QueryDict("item=book&item=pen"))
+
+
 @pytest.mark.parametrize(
     ("settings", "text"),
-    [({"OPTIONS": {"bootstrap_servers": "a:1"}}, "RK_BOOTSTRAP_SERVER"), ({"QUEUES": ["a b"]}, "cannot name a queue")],
+    [
+        ({"OPTIONS": {"bootstrap_servers": "a:1"}}, "RK_BOOTSTRAP_SERVER"),
+        ({"QUEUES": ["a b"]}, "cannot name a queue"),
+        ({"QUEUES": []}, "must list its QUEUES"),
+    ],
 )
 def test_wrong_settings_are_refused(settings, text):
     with pytest.raises(ImproperlyConfigured, match=text):

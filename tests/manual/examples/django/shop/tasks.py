@@ -3,9 +3,9 @@ from pathlib import Path
 from raftkafka.tasks import RetryLater
 
 try:
-    from django.tasks import task
+    from django.tasks import signals, task
 except ImportError:  # before Django 6
-    from django_tasks import task
+    from django_tasks import signals, task
 
 
 @task
@@ -23,3 +23,17 @@ def print_receipt(context, printer):
     if not Path(printer).is_dir():
         raise RetryLater(3600)
     Path(printer, context.task_result.id).write_text(f"attempt {context.attempt}")
+
+
+@task(takes_context=True)
+def note_time(context, path):
+    with Path(path).open("a") as times:
+        print(context.task_result.enqueued_at, file=times)
+
+
+def report(task_result, **_):
+    if task_result.task.name == "note_time":
+        raise ConnectionError("the metrics service is down")
+
+
+signals.task_finished.connect(report)
