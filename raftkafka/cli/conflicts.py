@@ -39,6 +39,7 @@ EXCLUSIVE: Final[Pairs] = {
     "rk lint": [("--certs", "--trusted-network")],
     "rk schema compatibility": [("--set", "--reset")],
     "rk up": [("--no-schema-registry", "--schema-registry-port")],
+    "rk worker": [("--processes", "--concurrency")],
 }
 """Options that ask for different things. The command is refused."""
 

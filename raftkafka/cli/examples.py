@@ -40,6 +40,7 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     ),
     "rk worker": (
         "rk worker signup",
+        "rk worker reports --processes 4",
         "rk worker tasks:send_mail --topic mails --group mailer",
         "rk worker shop.images:resize --topic uploads --topic imports --group images --concurrency 8",
     ),

@@ -5,18 +5,20 @@ Invariant: `enqueue` returns only after the job is stored, and stores no job who
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from functools import partial, update_wrapper
 from inspect import isasyncgenfunction, isfunction, isgeneratorfunction, signature
 from operator import methodcaller
 from types import FunctionType
-from typing import Any, Generic, NamedTuple, ParamSpec, Protocol, Self, TypeVar, cast, overload
+from typing import Any, Generic, NamedTuple, ParamSpec, Protocol, Self, TypedDict, TypeVar, Unpack, cast, overload
 
-from raftkafka.client.producer.due_times import Delay, delay_ms, due_ms_of
+from raftkafka.client.producer.due_times import Delay, due_ms_of
 from raftkafka.client.types import WallClock
 from raftkafka.tasks.calls import DEFAULT_QUEUE, Call
+from raftkafka.tasks.cron import Cron
+from raftkafka.tasks.limits import limits_of, seconds_of
 from raftkafka.tasks.registry import REGISTRY, Entry, path_of
 from raftkafka.tasks.sending import ENQUEUE_TIMEOUT_S, Enqueued, Sending, new_call
 
@@ -29,7 +31,7 @@ class _Options(NamedTuple):
 
     delay: Delay | None = None
     at: datetime | None = None
-    enqueue_timeout: Delay = ENQUEUE_TIMEOUT_S
+    enqueue_timeout: float = ENQUEUE_TIMEOUT_S
 
 
 class Task(Generic[_P, _R]):
@@ -74,9 +76,7 @@ class Task(Generic[_P, _R]):
             due_ms_of(delay, at, WallClock().now_ms())
             options = options._replace(delay=delay, at=at)
         if enqueue_timeout is not None:
-            if delay_ms(enqueue_timeout) <= 0:
-                raise ValueError(f"enqueue_timeout must be positive, not {enqueue_timeout}")
-            options = options._replace(enqueue_timeout=enqueue_timeout)
+            options = options._replace(enqueue_timeout=seconds_of("enqueue_timeout", enqueue_timeout))
         changed = object.__new__(type(self))
         changed.__dict__.update(self.__dict__, _options=options, _base=self._base or self)
         return changed
@@ -96,6 +96,25 @@ class Task(Generic[_P, _R]):
         """`enqueue` for code on an event loop. After a cancellation, the job may still be stored."""
         return (await self._sending([self._call(args, kwargs)]).await_all())[0]
 
+    def enqueue_many(self, arguments: Iterable[tuple[Any, ...] | dict[str, Any]], /) -> list[Enqueued]:
+        """`enqueue` for each tuple of arguments, or dict of keyword arguments, with few requests.
+
+        If one of them is wrong, nothing is enqueued. After an error of the cluster, any of the jobs may be stored.
+        """
+        return self._sending(self._calls(arguments)).wait()
+
+    async def aenqueue_many(self, arguments: Iterable[tuple[Any, ...] | dict[str, Any]], /) -> list[Enqueued]:
+        """`enqueue_many` for code on an event loop."""
+        return await self._sending(self._calls(arguments)).await_all()
+
+    def _calls(self, arguments: Iterable[object]) -> list[Call]:
+        calls = []
+        for each in arguments:
+            if not isinstance(each, tuple) and type(each) is not dict:
+                raise TypeError(f"the arguments of each job must be a tuple or a dict, not {type(each).__name__}")
+            calls.append(self._call(tuple(each), {}) if isinstance(each, tuple) else self._call((), each))
+        return calls
+
     def _call(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Call:
         try:
             self._signature.bind(*args, **kwargs)
@@ -105,29 +124,59 @@ class Task(Generic[_P, _R]):
         return new_call(self.name, args, kwargs, self._entry.application)
 
     def _sending(self, calls: Sequence[Call]) -> Sending:
-        delay, at, timeout = self._options
-        return Sending(calls, self.queue, delay=delay, at=at, timeout_s=delay_ms(timeout) / 1000)
+        delay, at, timeout_s = self._options
+        return Sending(calls, self.queue, delay=delay, at=at, timeout_s=timeout_s)
 
 
 class _Decorator(Protocol):
     def __call__(self, function: Callable[_P, _R], /) -> Task[_P, _R]: ...
 
 
+class TaskOptions(TypedDict, total=False):
+    """The keyword arguments of `task`, beside `name` and `queue`. A `Delay` is a timedelta, or a number of seconds.
+
+    `retries`: how often a job that raises is tried again. `backoff`: the longest wait before the first retry, which then
+    doubles. `timeout`: after this time, an attempt is ended and has failed. `cron`: an expression such as "30 2 * * *",
+    at whose times in the time `zone` (default UTC) a job without arguments is enqueued.
+    """
+
+    retries: int | None
+    backoff: Delay | None
+    timeout: Delay | None
+    cron: str | None
+    zone: str | None
+
+
 @overload
-def task(function: Callable[_P, _R], /, *, name: str | None = None, queue: str = DEFAULT_QUEUE) -> Task[_P, _R]: ...
-@overload
-def task(*, name: str | None = None, queue: str = DEFAULT_QUEUE) -> _Decorator: ...
 def task(
-    function: Callable[_P, _R] | None = None, /, *, name: str | None = None, queue: str = DEFAULT_QUEUE
+    function: Callable[_P, _R],
+    /,
+    *,
+    name: str | None = None,
+    queue: str = DEFAULT_QUEUE,
+    **options: Unpack[TaskOptions],
+) -> Task[_P, _R]: ...
+@overload
+def task(*, name: str | None = None, queue: str = DEFAULT_QUEUE, **options: Unpack[TaskOptions]) -> _Decorator: ...
+def task(
+    function: Callable[_P, _R] | None = None,
+    /,
+    *,
+    name: str | None = None,
+    queue: str = DEFAULT_QUEUE,
+    **options: Unpack[TaskOptions],
 ) -> Task[_P, _R] | _Decorator:
     """Register a function as a task: `@task`, or `@task(name=..., queue=...)`. The default name is MODULE.FUNCTION.
 
     Raises:
-        TypeError: the function cannot be a task.
-        ValueError: the name is taken or would not identify the function, or the queue's name does not fit a topic.
+        TypeError: the function cannot be a task, or an option is unknown.
+        ValueError: the name is taken or would not identify the function, the queue's name does not fit a topic, or an
+            option is wrong.
     """
+    if unknown := options.keys() - TaskOptions.__optional_keys__:
+        raise TypeError(f"task() has no option {min(unknown)!r}")
     if function is None:
-        return cast("_Decorator", partial(task, name=name, queue=queue))
+        return cast("_Decorator", partial(task, name=name, queue=queue, **options))
     if not isfunction(function) or function.__name__ == "<lambda>":
         raise TypeError(f"a task must be a function that `def` has made, not {function!r}. Pass options by keyword")
     if isgeneratorfunction(function) or isasyncgenfunction(function):
@@ -139,9 +188,25 @@ def task(
             f"the task would be named {path_of(function)}, as would any other that this decorator or factory makes. "
             f"Give the wrapper of {wrapped.__qualname__} functools.wraps, or the task a name="
         )
-    entry = Entry(name or path_of(function), function, queue=queue, module=function.__module__)
+    limits = limits_of(options.get("retries"), options.get("backoff"), options.get("timeout"))
+    cron = _cron_of(function, options.get("cron"), options.get("zone"))
+    entry = Entry(
+        name or path_of(function), function, queue=queue, module=function.__module__, limits=limits, cron=cron
+    )
     REGISTRY.add(entry)
     return Task(function, entry)
+
+
+def _cron_of(function: FunctionType, expression: str | None, zone: str | None) -> Cron | None:
+    if expression is None:
+        if zone is not None:
+            raise ValueError("zone applies only to a task with cron")
+        return None
+    try:
+        signature(function, follow_wrapped=False).bind()
+    except TypeError as error:
+        raise TypeError(f"a task with cron is called without arguments: {error}") from None
+    return Cron(expression, zone)
 
 
 def _wrapped_without_name(function: FunctionType) -> FunctionType | None:

@@ -1,7 +1,7 @@
 """A queue for tests, which needs neither a cluster nor a worker. Layer 5.
 
-Jobs take the same encoding, dispatch and `RetryLater` rules as in a worker. Any other exception reaches the test at
-once, where a worker would try again.
+Jobs take the same encoding, dispatch and rules for later retries as in a worker. Any other exception reaches the test
+at once, where a worker's group would try again.
 """
 
 from __future__ import annotations
@@ -13,15 +13,16 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from heapq import heappop, heappush
 from inspect import iscoroutine
-from itertools import count
+from itertools import count, islice, takewhile
 from typing import Any, Final, NamedTuple, Self
 
-from raftkafka.client.handlers import complete, without_stop_iteration
+from raftkafka.client.handlers import HandlerThreads, complete, without_stop_iteration
 from raftkafka.client.producer.due_times import Delay, due_ms_of
 from raftkafka.client.retry_later import RetryLater, check_attempts, headers_of_copy, verdict_in
 from raftkafka.client.types import Headers, RecordMetadata, ShareRecord, WallClock
 from raftkafka.tasks.calls import call_in
-from raftkafka.tasks.running import run_job
+from raftkafka.tasks.registry import REGISTRY
+from raftkafka.tasks.running import run_job, time_limit
 from raftkafka.tasks.sending import DIVERSIONS
 
 JOBS_MAX: Final = 100_000
@@ -40,11 +41,13 @@ class WaitingJob(NamedTuple):
 class InMemoryQueue:
     """Within `with InMemoryQueue() as queue:`, all tasks of the process enqueue here, and only `run` runs them.
 
-    Its clock stands at `now`, which is the time of its creation until `run` advances it.
+    Its clock stands at `now`, by default the time of its creation, until `run` advances it.
     """
 
-    def __init__(self) -> None:
-        self._now_ms: int = WallClock().now_ms()
+    def __init__(self, now: datetime | None = None) -> None:
+        self._now_ms: int = WallClock().now_ms() if now is None else due_ms_of(None, now, 0)
+        self._ticked_ms = self._now_ms
+        """The periodic jobs up to this time are enqueued."""
         self._offsets = count()
         self._waiting: list[tuple[int, int, ShareRecord]] = []
         """A heap by due time and offset."""
@@ -79,7 +82,7 @@ class InMemoryQueue:
         """
         for record in self._due(advance):
             with self._retrying(record):
-                result = run_job(record)
+                result = run_job(record, _in_own_thread)
                 if iscoroutine(result):
                     asyncio.run(complete(result))
 
@@ -87,7 +90,9 @@ class InMemoryQueue:
         """`run` on the caller's event loop. Plain tasks run in a thread, as in a worker."""
         for record in self._due(advance):
             with self._retrying(record):
-                await complete(await asyncio.to_thread(without_stop_iteration, partial(run_job, record)))
+                await complete(
+                    await asyncio.to_thread(without_stop_iteration, partial(run_job, record, _in_own_thread))
+                )
 
     def _add(
         self, topic: str, value: bytes | None, delay: Delay | None, at: datetime | None, headers: Headers = ()
@@ -102,6 +107,11 @@ class InMemoryQueue:
         end_ms = due_ms_of(advance, None, self._now_ms)
         if end_ms < self._now_ms:
             raise ValueError(f"advance is {advance}, but the clock cannot go back")
+        for entry, cron in REGISTRY.periodic().items():
+            ticks = takewhile((end_ms // 1000).__ge__, cron.ticks(after=self._ticked_ms // 1000))
+            for tick in islice(ticks, JOBS_MAX):
+                self._add(entry.topic, entry.call_at(tick).encoded(), None, datetime.fromtimestamp(tick, UTC))
+        self._ticked_ms = max(self._ticked_ms, end_ms)
         for _ in range(JOBS_MAX):
             if not self._waiting or self._waiting[0][0] > end_ms:
                 self._now_ms = end_ms
@@ -120,3 +130,13 @@ class InMemoryQueue:
                 raise
             check_attempts(record, retry)
             self._add(record.topic, record.value, retry.delay, None, headers_of_copy(record, record.topic, "tests"))
+
+
+async def _in_own_thread(record: ShareRecord, timeout_s: float | None) -> None:
+    """Where a worker would kill a process, the thread is left behind. So the job sees the test's mocks."""
+    threads = HandlerThreads()
+    try:
+        async with time_limit(timeout_s):
+            await complete(await asyncio.wrap_future(threads.submit(run_job, record)))
+    finally:
+        threads.close()

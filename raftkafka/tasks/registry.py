@@ -7,12 +7,16 @@ functions have claimed one name, the earlier one enqueues nothing, and no worker
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Iterator
+from datetime import UTC, datetime
+from itertools import chain
 from typing import Final
 
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.tasks.application import application_of, import_name
 from raftkafka.tasks.calls import Call, topic_of
+from raftkafka.tasks.cron import Cron
+from raftkafka.tasks.limits import Limits
 
 
 class Entry:
@@ -30,12 +34,16 @@ class Entry:
         queue: str,
         module: str,
         run: Callable[[Call], object] | None = None,
+        limits: Limits | None = None,
+        cron: Cron | None = None,
     ) -> None:
         self.name = name
         self.function = function
         self.queue = queue
         self.topic = topic_of(queue)
         self.run = run or (lambda call: function(*call.args, **call.kwargs))
+        self.limits = limits or Limits()
+        self.cron = cron
         self.is_replaced = False
         loaded = sys.modules.get(function.__module__)
         self.load = getattr(loaded, "__spec__", None) or loaded
@@ -49,6 +57,12 @@ class Entry:
         if self._application is None:
             self._application = application_of(self._module)
         return self._application
+
+    def call_at(self, tick: int) -> Call:
+        """The job for a tick of `cron`, in seconds since the epoch."""
+        return Call(
+            f"{self.name}@{datetime.fromtimestamp(tick, UTC):%Y-%m-%dT%H:%M:%SZ}", self.name, (), {}, self.application
+        )
 
     def check_current(self) -> None:
         if self.is_replaced:
@@ -65,6 +79,9 @@ class Registry:
 
     def __len__(self) -> int:
         return len(self._entries)
+
+    def __iter__(self) -> Iterator[Entry]:
+        return chain.from_iterable(list(self._entries.values()))
 
     def add(self, entry: Entry) -> None:
         """Raises ValueError if a function with another path has the name."""
@@ -86,10 +103,16 @@ class Registry:
     def queues(self) -> dict[str, set[str]]:
         """The applications that use each queue's topic. Raises ConfigurationError."""
         found: dict[str, set[str]] = {}
-        for known in self._entries.values():
-            for each in known:
-                found.setdefault(each.topic, set()).add(each.application)
+        for each in self:
+            found.setdefault(each.topic, set()).add(each.application)
         return found
+
+    def periodic(self, topic: str | None = None) -> dict[Entry, Cron]:
+        """Those of one queue's topic, or of all."""
+        return {each: each.cron for each in self if each.cron is not None and topic in (None, each.topic)}
+
+    def longest_timeout_s(self, topics: Collection[str]) -> float:
+        return max([each.limits.timeout_s or 0 for each in self if each.topic in topics], default=0)
 
     def check(self) -> None:
         """Raises ConfigurationError if a job's name would not tell which function it is for."""

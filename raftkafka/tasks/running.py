@@ -5,15 +5,20 @@ Invariant: a job that this worker cannot run as it was meant waits for one that 
 
 from __future__ import annotations
 
+import asyncio
 import logging
-from collections.abc import Awaitable
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
 from contextvars import ContextVar
-from inspect import isawaitable, signature, unwrap
+from inspect import isawaitable, iscoroutinefunction, signature, unwrap
+from random import SystemRandom
 from traceback import walk_tb
 from types import TracebackType
 from typing import Final, NamedTuple
 
-from raftkafka.client.retry_later import RetryLater
+from raftkafka.client.retry_later import RetryLater, verdict_in
+from raftkafka.client.share.errors import RejectRecord
+from raftkafka.client.share.failure_log import shortened
 from raftkafka.client.share.verdicts import failure_of
 from raftkafka.client.types import ShareRecord
 from raftkafka.model.topics import NAME_MAX_CHARS
@@ -21,6 +26,7 @@ from raftkafka.tasks.calls import Call, call_in
 from raftkafka.tasks.registry import REGISTRY, Entry
 
 _log = logging.getLogger("raftkafka.tasks")
+_random = SystemRandom()
 
 UNKNOWN_FIRST_S: Final = 5
 UNKNOWN_MAX_S: Final = 3_600
@@ -47,18 +53,40 @@ def current_job() -> RunningJob:
         raise LookupError("no job is running: enqueue the task, and run it in a worker or an InMemoryQueue") from None
 
 
-def run_job(record: ShareRecord) -> object:
-    """The handler of a worker for tasks. It runs in a thread, and returns the work of an async task to the event loop."""
-    call = call_in(record.value)
-    entry = REGISTRY.find(call.task)
-    if entry is None:
-        raise _for_another_worker(call, record, f"has not imported a task named {call.task[:NAME_MAX_CHARS]!r}")
-    if call.application not in (None, entry.application):
-        why = f"belongs to the application {entry.application!r}, and not to {str(call.application)[:NAME_MAX_CHARS]!r}"
-        raise _for_another_worker(call, record, why)
-    with _Attempt(call, entry, record):
-        result = entry.run(call)
-    return _finish(_Attempt(call, entry, record), result) if isawaitable(result) else result
+Isolate = Callable[[ShareRecord, float | None], Awaitable[None]]
+"""Calls `run_job` with the record where it can be ended, and ends it after this many seconds."""
+
+
+def run_job(record: ShareRecord, isolate: Isolate | None = None) -> object:
+    """The handler of a worker for tasks. It runs in a thread, and returns the work of an async task to the event loop.
+
+    A thread cannot be ended, so a plain task with a timeout is passed to `isolate`.
+    """
+    attempt = _Attempt(record)
+    entry, timeout_s = attempt.entry, attempt.entry.limits.timeout_s
+    if timeout_s is not None and isolate is not None and not iscoroutinefunction(entry.function):
+        return attempt.finish(isolate(record, timeout_s), None)
+    with attempt:
+        result = entry.run(attempt.call)
+    return attempt.finish(result, timeout_s) if isawaitable(result) else result
+
+
+async def run_isolated(record: ShareRecord, isolate: Isolate) -> None:
+    """The handler of a worker that passes all jobs to `isolate`."""
+    attempt = _Attempt(record)
+    await attempt.finish(isolate(record, attempt.entry.limits.timeout_s), None)
+
+
+@asynccontextmanager
+async def time_limit(timeout_s: float | None) -> AsyncIterator[None]:
+    """Like `asyncio.timeout`, with a text for the job's dead letter."""
+    try:
+        async with asyncio.timeout(timeout_s) as limit:
+            yield
+    except TimeoutError:
+        if not limit.expired():
+            raise
+        raise TimeoutError(f"the job has run for longer than its timeout of {timeout_s:g} s") from None
 
 
 def describe_job(record: ShareRecord) -> str:
@@ -66,29 +94,56 @@ def describe_job(record: ShareRecord) -> str:
     return str(call_in(record.value))
 
 
-async def _finish(attempt: _Attempt, work: Awaitable[object]) -> object:
-    with attempt:
-        return await work
-
-
 class _Attempt:
-    """Within its block, the job is the current one."""
+    """Within its block, the job is the current one, and its failure follows the task's limits.
 
-    def __init__(self, call: Call, entry: Entry, record: ShareRecord) -> None:
-        self._call = call
-        self._entry = entry
+    Raises:
+        RejectRecord: the record is no job.
+        RetryLater: the job is for another worker.
+    """
+
+    def __init__(self, record: ShareRecord) -> None:
         self._record = record
+        self.call = call = call_in(record.value)
+        if (entry := REGISTRY.find(call.task)) is None:
+            raise self._for_another_worker(f"has not imported a task named {call.task[:NAME_MAX_CHARS]!r}")
+        if call.application not in (None, entry.application):
+            other = str(call.application)[:NAME_MAX_CHARS]
+            raise self._for_another_worker(f"belongs to the application {entry.application!r}, and not to {other!r}")
+        self.entry = entry
+
+    async def finish(self, work: Awaitable[object], timeout_s: float | None) -> object:
+        with self:
+            if timeout_s is None:
+                return await work
+            async with time_limit(timeout_s):
+                return await work
 
     def __enter__(self) -> None:
-        self._token = _JOB.set(RunningJob(self._call.id, self._call.task, self._record.attempt))
+        self._token = _JOB.set(RunningJob(self.call.id, self.call.task, self._record.attempt))
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         _JOB.reset(self._token)
-        if isinstance(error, TypeError) and _is_misfit(self._call, self._entry, trace):
+        if not isinstance(error, Exception) or isinstance(verdict_in(error), RetryLater | RejectRecord):
+            return
+        if isinstance(error, TypeError) and _is_misfit(self.call, self.entry, trace):
             why = f"has a version of the task that does not take the arguments ({failure_of(error).text})"
-            raise _for_another_worker(self._call, self._record, why)
+            raise self._for_another_worker(why)
+        attempt = self._record.attempt
+        if (retry := self.entry.limits.retry(attempt, _random)) is not None:
+            if attempt < retry.attempts:  # otherwise the rejection is logged
+                text = "%s has failed in attempt %d, and is retried in %.3g s"
+                _log.warning(text, self.call, attempt, retry.delay, exc_info=shortened(error))
+            raise retry from error
+
+    def _for_another_worker(self, why: str) -> RetryLater:
+        _log.warning("this worker %s, so %s is left for another one", why, self.call)
+        wait_s = min(UNKNOWN_FIRST_S << min(self._record.attempt - 1, UNKNOWN_ATTEMPTS), UNKNOWN_MAX_S)
+        retry = RetryLater(wait_s, attempts=UNKNOWN_ATTEMPTS)
+        retry.__cause__ = LookupError(f"this worker {why}")
+        return retry
 
 
 def _is_misfit(call: Call, entry: Entry, trace: TracebackType | None) -> bool:
@@ -101,11 +156,3 @@ def _is_misfit(call: Call, entry: Entry, trace: TracebackType | None) -> bool:
     except TypeError:
         return True
     return False
-
-
-def _for_another_worker(call: Call, record: ShareRecord, why: str) -> RetryLater:
-    _log.warning("this worker %s, so %s is left for another one", why, call)
-    wait_s = min(UNKNOWN_FIRST_S << min(record.attempt - 1, UNKNOWN_ATTEMPTS), UNKNOWN_MAX_S)
-    retry = RetryLater(wait_s, attempts=UNKNOWN_ATTEMPTS)
-    retry.__cause__ = LookupError(f"this worker {why}")
-    return retry

@@ -28,6 +28,7 @@ ENQUEUE_TIMEOUT_S: Final = 15.0
 """It outlasts a failover, and ends before a web server gives its request up."""
 OPEN_FOR_S: Final = 600.0
 """A queue is opened again after this time: if it was deleted, a send has created it with the default retention."""
+FLIGHT_BYTES: Final = 1 << 20
 
 Diversion = Callable[[str, bytes, Delay | None, datetime | None], RecordMetadata]
 """Takes the topic, the value, `delay` and `at` of a job in place of the cluster."""
@@ -109,13 +110,23 @@ class Sending:
             if self._calls:
                 yield (opening := _opening(producer, self._topic, self._calls[0]))
                 opening.result()
-            for sent in [producer.send(self._topic, each, delay=self._delay, at=self._at) for each in self._values]:
-                yield sent
-                stored.append(sent.result())
+            for flight in self._flights():
+                for sent in [producer.send(self._topic, each, delay=self._delay, at=self._at) for each in flight]:
+                    yield sent
+                    stored.append(sent.result())
         self._enqueued = [
             Enqueued(call.id, each.topic, each.partition, each.offset)
             for call, each in zip(self._calls, stored, strict=True)
         ]
+
+    def _flights(self) -> Iterator[list[bytes]]:
+        """A send that finds the producer's buffer full would block, also on an event loop and beyond the timeout."""
+        start = size = 0
+        for end, value in enumerate(self._values, 1):
+            size += len(value)
+            if size >= FLIGHT_BYTES or end == len(self._values):
+                yield self._values[start:end]
+                start, size = end, 0
 
     def _timed_out(self, future: Future[Any]) -> ApiError:
         outcome = "the job may still be stored" if isinstance(future, Receipt) else "nothing was enqueued"

@@ -110,10 +110,10 @@ def _write(level: int, layout: str, values: tuple[object, ...], error: BaseExcep
     # By default, `dictConfig` and `fileConfig` disable all loggers that exist when they run. An application that does
     # not want these lines sets the level of this logger or of a parent.
     _log.disabled = False
-    _log.log(level, layout, *values, exc_info=None if error is None else _shortened(error))
+    _log.log(level, layout, *values, exc_info=None if error is None else shortened(error))
 
 
-def _shortened(error: BaseException) -> BaseException:
+def shortened(error: BaseException) -> BaseException:
     """An exception may quote a whole record. Its stand-in has the same traceback."""
     with suppress(Exception):  # `__str__` is the application's code
         if len(str(error)) > ERROR_MAX_CHARS:

@@ -209,7 +209,7 @@ class Workers:
     async def _work(self) -> None:
         jobs, wake, time, task = self._jobs, self._fetcher.wake, self._loop.time, cast(_Task, asyncio.current_task())
         handler = cast(_AsyncHandler, self._handler) if self._threads is None else None
-        now, outputs = time(), _new_outputs()
+        now, outputs = time(), new_outputs()
         while not jobs.is_draining:
             job = jobs.take(now, task)
             wake()
@@ -229,8 +229,8 @@ class Workers:
                     except (RetryLater, ExceptionGroup) as error:
                         await self._retry_later(job, record, error, outputs)
                     if outputs.has_any:
-                        await _confirm(outputs)
-                        outputs = _new_outputs(outputs)
+                        await confirm_outputs(outputs)
+                        outputs = new_outputs(outputs)
                         outputs.begin_work()
                     if (now := time()) > self._slice_ends_s or not jobs.accept_and_take(job, now):
                         break
@@ -258,7 +258,7 @@ class Workers:
                     jobs.finish(job, kind, now, failure)
                 wake()
             if outputs.has_any:  # of a job that has failed
-                outputs = _new_outputs(outputs)
+                outputs = new_outputs(outputs)
             if job.is_overdue:
                 self._report_late(job, kind)
                 return  # the task may be detached, or have a swallowed cancellation that would confuse the next handler
@@ -270,7 +270,7 @@ class Workers:
         """A record that is delivered again gets no copy, since both would then run."""
         if not isinstance(retry := verdict_in(error), RetryLater):
             raise error
-        await _confirm(outputs)
+        await confirm_outputs(outputs)
         if job.is_released:
             raise retry
         await self._later.schedule(record, retry)
@@ -335,7 +335,7 @@ class Workers:
         return verdict_on_result(thread.result()), None
 
 
-def _new_outputs(last: Outputs | None = None) -> Outputs:
+def new_outputs(last: Outputs | None = None) -> Outputs:
     """They get what the next jobs of this task send. Most jobs send nothing, and can share them."""
     if last is not None:
         last.close()
@@ -344,7 +344,7 @@ def _new_outputs(last: Outputs | None = None) -> Outputs:
     return outputs
 
 
-async def _confirm(outputs: Outputs) -> None:
+async def confirm_outputs(outputs: Outputs) -> None:
     """A job is done only when its records are acknowledged. Raises RecordsLostError, so that the job is retried."""
     try:
         await outputs.confirm()

@@ -37,6 +37,20 @@ if TYPE_CHECKING:
     help="How many jobs run at once.",
 )
 @click.option(
+    "--processes",
+    metavar="N",
+    type=click.IntRange(1, 1_000),
+    help="Run N jobs at once, each in a process of its own, in place of --concurrency.",
+)
+@click.option(
+    "--max-growth-bytes",
+    metavar="N",
+    type=click.IntRange(min=0),
+    default=512 << 20,
+    show_default=True,
+    help="Replace a job's process once its memory has grown by this much since its first job.",
+)
+@click.option(
     "--attempts",
     metavar="N",
     type=click.IntRange(1, INT32_MAX),
@@ -70,6 +84,8 @@ def worker(
     topic: tuple[str, ...],
     group: str | None,
     concurrency: int,
+    processes: int | None,
+    max_growth_bytes: int,
     attempts: int | None,
     backoff_ms: int | None,
     max_hold_ms: int,
@@ -91,15 +107,17 @@ def worker(
     from raftkafka.cli.cluster_choice import as_variables
     from raftkafka.cli.command_config import client_options
     from raftkafka.cli.commands.worker.function import load
+    from raftkafka.cli.commands.worker.pool import Pool
     from raftkafka.cli.commands.worker.preparation import prepare
     from raftkafka.cli.commands.worker.retry_options import configs_of
     from raftkafka.cli.commands.worker.shift import Shift
+    from raftkafka.cli.commands.worker.work import work
     from raftkafka.client.share.consumer import ShareConsumer
     from raftkafka.model.topics import why_illegal
     from raftkafka.tasks.calls import DEFAULT_GROUP
     from raftkafka.tasks.connection import use_in_worker
     from raftkafka.tasks.registry import REGISTRY
-    from raftkafka.tasks.running import describe_job, run_job
+    from raftkafka.tasks.running import run_job
 
     if ":" in function and (not topic or group is None):
         raise click.MissingParameter(param_hint="'--group'" if topic else "'--topic'", param_type="option")
@@ -129,11 +147,15 @@ def worker(
     os.environ.update(for_children)  # the module may have loaded its own
     queues = REGISTRY.queues() if handler is run_job else {}
     topics = list(dict.fromkeys(topic)) or sorted(queues)
+    if queues and (timeout_s := REGISTRY.longest_timeout_s(topics)) * 1000 > max_hold_ms:
+        text = f"a task has a timeout of {timeout_s:g} s, but its jobs would be overdue after {max_hold_ms / 1000:g} s"
+        raise click.BadParameter(text, param_hint="--max-hold-ms")
 
     async def prepare_group() -> None:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
             await prepare(admin, group, topics, queues, configs_of(attempts, backoff_ms))
 
-    work = partial(consumer.run, handler, concurrency=concurrency, describe=describe_job if queues else None)
+    pool = Pool(function, max_growth_bytes)
+    run = partial(work, consumer, handler, topics, pool, processes or concurrency, in_processes=processes is not None)
     ready = f"{function} takes the jobs of {', '.join(topics)} in group {group}"
-    return Shift(consumer, topics, ready=ready).run(prepare_group, work)
+    return Shift(consumer, topics, ready=ready).run(prepare_group, run)

@@ -1,0 +1,48 @@
+"""What `rk worker` does until it is drained: its jobs, in threads or in processes, and the ticks of cron. Layer 5."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from functools import partial
+
+from raftkafka.cli.commands.worker.pool import Pool
+from raftkafka.client.share.consumer import ShareConsumer
+from raftkafka.client.share.verdicts import Handler
+from raftkafka.tasks.connection import client_settings
+from raftkafka.tasks.cron import Cron
+from raftkafka.tasks.registry import REGISTRY, Entry
+from raftkafka.tasks.running import describe_job, run_isolated, run_job
+
+
+async def work(
+    consumer: ShareConsumer,
+    handler: Handler,
+    topics: Sequence[str],
+    pool: Pool,
+    concurrency: int,
+    *,
+    in_processes: bool,
+) -> None:
+    """`handler` is the user's function, or `run_job` for tasks."""
+    are_tasks = handler is run_job
+    if not are_tasks:
+        handler = pool.run if in_processes else handler
+    elif in_processes:
+        handler = partial(run_isolated, isolate=pool.run)
+    else:
+        handler = partial(run_job, isolate=pool.run)
+    queues = filter(None, map(REGISTRY.periodic, topics)) if are_tasks else ()
+    tickers = [asyncio.create_task(_tick(each)) for each in queues]
+    try:
+        await consumer.run(handler, concurrency=concurrency, describe=describe_job if are_tasks else None)
+    finally:
+        for each in tickers:
+            each.cancel()
+        await asyncio.gather(pool.close(), *tickers, return_exceptions=True)
+
+
+async def _tick(periodic: Mapping[Entry, Cron]) -> None:
+    from raftkafka.tasks.ticker import Ticker  # most workers need no transactions
+
+    await Ticker(periodic, client_settings()).run()
