@@ -16,8 +16,8 @@ if django.VERSION >= (6,):
 else:
     # Earlier releases have other names, which a job would miss only after it has run.
     _found = version("django-tasks")
-    if [int(each) for each in re.findall(r"\d+", _found)[:2]] < [0, 11]:
-        raise ImproperlyConfigured(f"raftkafka needs django-tasks 0.11 or newer, or Django 6, and has found {_found}")
+    if [int(each) for each in re.findall(r"\d+", _found)[:2]] < [0, 12]:
+        raise ImproperlyConfigured(f"raftkafka needs django-tasks 0.12 or newer, or Django 6, and has found {_found}")
     from django_tasks import task_backends
     from django_tasks.backends.base import BaseTaskBackend
     from django_tasks.base import Task, TaskContext, TaskError, TaskResult, TaskResultStatus

@@ -26,7 +26,9 @@ def application_of(module: str) -> str:
     Raises:
         ConfigurationError: its pyproject.toml cannot be read.
     """
-    return os.environ.get(VARIABLE) or _project_of(module)
+    if not (given := os.environ.get(VARIABLE)):
+        return _project_of(module)
+    return _normalized(given) if has_name(given) else given
 
 
 def has_name(application: str) -> bool:
@@ -50,7 +52,12 @@ def _project_of(module: str) -> str:
     depth = import_name(module).count(".") + (file.stem == "__init__")
     root = file.parents[min(depth, len(file.parents) - 1)]
     name = _installed_name(root, file) or next(filter(None, map(_declared_name, file.resolve().parents)), None)
-    return str(root.resolve()) if name is None else re.sub(r"[-_.]+", "-", name).lower()
+    return str(root.resolve()) if name is None else _normalized(name)
+
+
+def _normalized(name: str) -> str:
+    """As in PEP 503."""
+    return re.sub(r"[-_.]+", "-", name).lower()
 
 
 def _installed_name(root: Path, file: Path) -> str | None:

@@ -18,7 +18,7 @@ class Cron:
         from cronsim import CronSimError
 
         if not isinstance(expression, str):
-            raise ValueError(f"cron must be a str such as '30 2 * * *', not {expression!r}")  # noqa: TRY004
+            raise ValueError(f"cron must be a str such as '30 2 * * *', not {expression!r}")
         try:
             self._zone: tzinfo = UTC if zone is None else ZoneInfo(zone)
         except (LookupError, OSError, TypeError, ValueError):

@@ -6,10 +6,9 @@ Invariant: `enqueue` returns only after the job is stored, and stores no job who
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
 from datetime import datetime
 from functools import partial, update_wrapper
-from inspect import isasyncgenfunction, isfunction, isgeneratorfunction, signature
+from inspect import isasyncgenfunction, isfunction, isgeneratorfunction, signature, unwrap
 from operator import methodcaller
 from types import FunctionType
 from typing import Any, Generic, NamedTuple, ParamSpec, Protocol, Self, TypedDict, TypeVar, Unpack, cast, overload
@@ -20,7 +19,7 @@ from raftkafka.tasks.calls import DEFAULT_QUEUE, Call
 from raftkafka.tasks.cron import Cron
 from raftkafka.tasks.limits import limits_of, seconds_of
 from raftkafka.tasks.registry import REGISTRY, Entry, path_of
-from raftkafka.tasks.sending import ENQUEUE_TIMEOUT_S, Enqueued, Sending, new_call
+from raftkafka.tasks.sending import DIVERSIONS, ENQUEUE_TIMEOUT_S, Enqueued, Sending, new_call
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
@@ -86,7 +85,7 @@ class Task(Generic[_P, _R]):
 
         Raises:
             TypeError: the arguments do not fit the function, or are not JSON.
-            ValueError: a later definition has taken the task's name.
+            ValueError: the task's name does not identify its function.
             ConfigurationError: the queue belongs to another application, or this one needs a name.
             RaftKafkaError: as from `BlockingProducer.send_and_wait`. After a timeout, the job may still be stored.
         """
@@ -120,7 +119,7 @@ class Task(Generic[_P, _R]):
             self._signature.bind(*args, **kwargs)
         except TypeError as error:
             raise TypeError(f"the arguments do not fit task {self.name}: {error}") from None
-        self._entry.check_current()
+        self._entry.check_name(stays_here=bool(DIVERSIONS))
         return new_call(self.name, args, kwargs, self._entry.application)
 
     def _sending(self, calls: Sequence[Call]) -> Sending:
@@ -170,7 +169,7 @@ def task(
 
     Raises:
         TypeError: the function cannot be a task, or an option is unknown.
-        ValueError: the name is taken or would not identify the function, the queue's name does not fit a topic, or an
+        ValueError: the name is taken, the queue's name does not fit a topic, or an
             option is wrong.
     """
     if unknown := options.keys() - TaskOptions.__optional_keys__:
@@ -183,16 +182,12 @@ def task(
         raise TypeError("a task must not yield: calling a generator function does not run its body")
     if name is not None and not (isinstance(name, str) and name):
         raise ValueError(f"a task's name must be a non-empty str, not {name!r}")
-    if name is None and (wrapped := _wrapped_without_name(function)) is not None:
-        raise ValueError(
-            f"the task would be named {path_of(function)}, as would any other that this decorator or factory makes. "
-            f"Give the wrapper of {wrapped.__qualname__} functools.wraps, or the task a name="
-        )
     limits = limits_of(options.get("retries"), options.get("backoff"), options.get("timeout"))
     cron = _cron_of(function, options.get("cron"), options.get("zone"))
     entry = Entry(
         name or path_of(function), function, queue=queue, module=function.__module__, limits=limits, cron=cron
     )
+    entry.is_named = name is not None or _has_own_path(function)
     REGISTRY.add(entry)
     return Task(function, entry)
 
@@ -209,11 +204,8 @@ def _cron_of(function: FunctionType, expression: str | None, zone: str | None) -
     return Cron(expression, zone)
 
 
-def _wrapped_without_name(function: FunctionType) -> FunctionType | None:
-    """A function that a local function has got from outside. The processes of an application may wrap different ones."""
-    scope, is_local, _ = function.__qualname__.rpartition("<locals>")
-    for cell in function.__closure__ or () if is_local else ():
-        with suppress(ValueError):  # the variable has no value yet
-            if isfunction(inner := cell.cell_contents) and not inner.__qualname__.startswith(scope):
-                return inner
-    return None
+def _has_own_path(function: FunctionType) -> bool:
+    """A decorator or a factory makes many functions with one path, and each process may have made another of them."""
+    inner = unwrap(function)
+    has_variables = any(getattr(inner, each, None) for each in ("__closure__", "__defaults__", "__kwdefaults__"))
+    return "<locals>" not in function.__qualname__ or not has_variables

@@ -44,6 +44,8 @@ class Entry:
         self.run = run or (lambda call: function(*call.args, **call.kwargs))
         self.limits = limits or Limits()
         self.cron = cron
+        self.is_named = True
+        """Whether the name means this function in every process."""
         self.is_replaced = False
         loaded = sys.modules.get(function.__module__)
         self.load = getattr(loaded, "__spec__", None) or loaded
@@ -64,9 +66,15 @@ class Entry:
             f"{self.name}@{datetime.fromtimestamp(tick, UTC):%Y-%m-%dT%H:%M:%SZ}", self.name, (), {}, self.application
         )
 
-    def check_current(self) -> None:
+    def check_name(self, *, stays_here: bool) -> None:
+        """Raises ValueError if a job might run another function. That of a test `stays_here`, in this process."""
         if self.is_replaced:
             raise ValueError(_shared_name(self.name))
+        if not (self.is_named or stays_here):
+            raise ValueError(
+                f"{self.name} would name every task that this decorator or factory makes: "
+                "give the wrapper functools.wraps, or the task a name with @task(name=...)"
+            )
 
 
 class Registry:
@@ -76,6 +84,7 @@ class Registry:
         self._entries: dict[str, list[Entry]] = {}
         """Those of a name have the same function, in different queues."""
         self._shared_names: set[str] = set()
+        self._is_in_worker = False
 
     def __len__(self) -> int:
         return len(self._entries)
@@ -97,8 +106,9 @@ class Registry:
         known.append(entry)
 
     def find(self, name: str) -> Entry | None:
+        """In a worker, a task is unknown once a late import has defined it again."""
         known = self._entries.get(name)
-        return known[-1] if known else None
+        return known[-1] if known and not (self._is_in_worker and name in self._shared_names) else None
 
     def queues(self) -> dict[str, set[str]]:
         """The applications that use each queue's topic. Raises ConfigurationError."""
@@ -115,7 +125,13 @@ class Registry:
         return max([each.limits.timeout_s or 0 for each in self if each.topic in topics], default=0)
 
     def check(self) -> None:
-        """Raises ConfigurationError if a job's name would not tell which function it is for."""
+        """A worker calls it at its start. Raises ConfigurationError if a job's name would not tell its function."""
+        self._is_in_worker = True
+        try:
+            for each in self.periodic():
+                each.check_name(stays_here=False)
+        except ValueError as error:
+            raise ConfigurationError(str(error)) from None
         if self._shared_names:
             raise ConfigurationError(_shared_name(min(self._shared_names)))
 

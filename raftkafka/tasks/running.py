@@ -10,7 +10,7 @@ import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from contextvars import ContextVar
-from inspect import isawaitable, iscoroutinefunction, signature, unwrap
+from inspect import isawaitable, iscoroutinefunction, unwrap
 from random import SystemRandom
 from traceback import walk_tb
 from types import TracebackType
@@ -22,7 +22,7 @@ from raftkafka.client.share.failure_log import shortened
 from raftkafka.client.share.verdicts import failure_of
 from raftkafka.client.types import ShareRecord
 from raftkafka.model.topics import NAME_MAX_CHARS
-from raftkafka.tasks.calls import Call, call_in
+from raftkafka.tasks.calls import call_in
 from raftkafka.tasks.registry import REGISTRY, Entry
 
 _log = logging.getLogger("raftkafka.tasks")
@@ -128,7 +128,7 @@ class _Attempt:
         _JOB.reset(self._token)
         if not isinstance(error, Exception) or isinstance(verdict_in(error), RetryLater | RejectRecord):
             return
-        if isinstance(error, TypeError) and _is_misfit(self.call, self.entry, trace):
+        if isinstance(error, TypeError) and _is_misfit(error, self.entry):
             why = f"has a version of the task that does not take the arguments ({failure_of(error).text})"
             raise self._for_another_worker(why)
         attempt = self._record.attempt
@@ -146,13 +146,8 @@ class _Attempt:
         return retry
 
 
-def _is_misfit(call: Call, entry: Entry, trace: TracebackType | None) -> bool:
-    """Whether a TypeError is that of the call itself. Binding each job first would slow down those that fit."""
+def _is_misfit(error: TypeError, entry: Entry) -> bool:
+    """Whether the call itself has failed. Binding each job first would be slower, and miss what a decorator adds."""
     function = unwrap(entry.function)
-    if any(frame.f_code is getattr(function, "__code__", None) for frame, _ in walk_tb(trace)):
-        return False
-    try:
-        signature(function).bind(*call.args, **call.kwargs)
-    except TypeError:
-        return True
-    return False
+    has_begun = any(frame.f_code is getattr(function, "__code__", None) for frame, _ in walk_tb(error.__traceback__))
+    return not has_begun and str(error).startswith(f"{entry.function.__qualname__}() ")

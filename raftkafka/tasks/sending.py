@@ -54,7 +54,7 @@ class _Opening(NamedTuple):
     until: float
 
 
-_openings: Final[WeakKeyDictionary[BlockingProducer, dict[tuple[str, str], _Opening]]] = WeakKeyDictionary()
+_openings: Final[WeakKeyDictionary[BlockingProducer, dict[tuple[str, str, float], _Opening]]] = WeakKeyDictionary()
 
 
 def new_call(task: str, args: Sequence[Any], kwargs: Mapping[str, Any], application: str) -> Call:
@@ -108,16 +108,20 @@ class Sending:
         else:
             producer, stored = shared_producer(), []
             if self._calls:
-                yield (opening := _opening(producer, self._topic, self._calls[0]))
+                yield (opening := _opening(producer, self._topic, self._calls[0].application or "", self._timeout_s))
                 opening.result()
             for flight in self._flights():
-                for sent in [producer.send(self._topic, each, delay=self._delay, at=self._at) for each in flight]:
+                for sent in [self._send(producer, each) for each in flight]:
                     yield sent
                     stored.append(sent.result())
         self._enqueued = [
             Enqueued(call.id, each.topic, each.partition, each.offset)
             for call, each in zip(self._calls, stored, strict=True)
         ]
+
+    def _send(self, producer: BlockingProducer, value: bytes) -> Future[RecordMetadata]:
+        """The public `send` has no timeout, neither for a full buffer nor in a process of a pool."""
+        return producer._send(self._topic, None, (None, value, None, (), self._delay, self._at), self._timeout_s)
 
     def _flights(self) -> Iterator[list[bytes]]:
         """A send that finds the producer's buffer full would block, also on an event loop and beyond the timeout."""
@@ -134,9 +138,9 @@ class Sending:
         return ApiError(ErrorCode.REQUEST_TIMED_OUT, text)
 
 
-def _opening(producer: BlockingProducer, topic: str, call: Call) -> Future[None]:
+def _opening(producer: BlockingProducer, topic: str, application: str, timeout_s: float) -> Future[None]:
     """All threads share one attempt. One that has failed is repeated."""
-    openings, key = _openings.setdefault(producer, {}), (topic, call.application or "")
+    openings, key = _openings.setdefault(producer, {}), (topic, application, max(timeout_s, ENQUEUE_TIMEOUT_S))
     last, now = openings.get(key), time.monotonic()
     if last is not None and now < last.until:
         is_usable = last.outcome.exception() is None if last.outcome.done() else last.pid == os.getpid()
@@ -144,19 +148,19 @@ def _opening(producer: BlockingProducer, topic: str, call: Call) -> Future[None]
             return last.outcome
     from raftkafka.tasks.queues import check_known
 
-    check_known(key[1], producer._bootstrap)
+    check_known(application, producer._bootstrap)
     outcome = producer._run_beside(partial(_open, client_settings(), *key))
     openings[key] = _Opening(outcome, os.getpid(), now + OPEN_FOR_S)
     return outcome
 
 
-async def _open(settings: dict[str, Any], topic: str, application: str) -> None:
+async def _open(settings: dict[str, Any], topic: str, application: str, timeout_s: float) -> None:
     """After a refusal, the send either works or says what is missing. The worker reports what it cannot set up."""
     from raftkafka.client.admin.admin import Admin
     from raftkafka.model.queues import GROUPS_CONFIG
     from raftkafka.tasks.queues import Queue
 
-    async with Admin(default_api_timeout_ms=round(ENQUEUE_TIMEOUT_S * 1000), **settings) as admin:
+    async with Admin(default_api_timeout_ms=round(timeout_s * 1000), **settings) as admin:
         queue = Queue(admin, topic, DEFAULT_GROUP, application)
         try:
             if not await queue.create() and (own := await queue.claim()) is not None and GROUPS_CONFIG not in own:

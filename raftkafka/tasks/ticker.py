@@ -13,7 +13,7 @@ import json
 import logging
 import time
 from asyncio.tasks import sleep
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from itertools import islice, takewhile
 from random import Random
@@ -106,7 +106,7 @@ class Ticker:
                 producer.send(self._place.topic, value, key=entry.name.encode(), partition=0)
         await self._read()
 
-    def _changes(self) -> list[tuple[Entry, Sequence[int], _Reached]]:
+    def _changes(self) -> list[tuple[Entry, list[int], _Reached]]:
         end, changes = self._clock() + LEAD_S, []
         for entry, cron in self._periodic.items():
             after = self._after(entry, cron)
@@ -125,8 +125,13 @@ class Ticker:
     async def _read(self) -> None:
         if self._offset is None:
             await self._provide()
-        place, options = self._place, {"isolation_level": "read_committed", "auto_offset_reset": "earliest"}
-        async with Consumer(allow_auto_create_topics=False, **options, **self._settings) as consumer:
+        place = self._place
+        async with Consumer(
+            isolation_level="read_committed",
+            auto_offset_reset="earliest",
+            allow_auto_create_topics=False,
+            **self._settings,
+        ) as consumer:
             consumer.assign([place])
             consumer.seek(place, self._offset or 0)
             end = (await consumer.end_offsets([place]))[place]

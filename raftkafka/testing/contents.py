@@ -28,8 +28,8 @@ from raftkafka.client import (
     TopicPartition,
 )
 from raftkafka.client.connection.pool import Connect
-from raftkafka.client.retry_topics import retry_topic
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.retry_topics import retry_topic
 from raftkafka.testing.errors import ClusterError, MissingTopicWarning, WaitTimeoutError, check_type, warn
 from raftkafka.testing.properties import OWN_CLIENT_ID
 from raftkafka.testing.share_records import Fates, SharedRecord, with_states

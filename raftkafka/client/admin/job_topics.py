@@ -12,11 +12,11 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from raftkafka.client.admin.configs import ConfigResource
-from raftkafka.client.retry_topics import retry_topic
 from raftkafka.model.api.configs import AlterableConfig, AlterOperation, ConfigSource, ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.escaping import shell_command
 from raftkafka.model.queues import GROUPS_CONFIG, group_item, groups_of
+from raftkafka.model.retry_topics import retry_topic
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin_calls import AdminCalls
@@ -55,9 +55,11 @@ class JobTopic:
         newer: Mapping[str, str] | None = None,
     ) -> None:
         self.name = name
+        self.names_group: bool | None = None
+        """Whether it names the group, which then starts at its first record. None until a call has found out."""
         self._admin = admin
         self._group = group
-        self._configs = configs
+        self._configs = {"cleanup.policy": "delete", **configs}  # the brokers may compact by default
         self._newer = {GROUPS_CONFIG: group_item(group), **(newer or {})}
 
     @property
@@ -90,6 +92,7 @@ class JobTopic:
             if error.code is not ErrorCode.TOPIC_ALREADY_EXISTS:
                 raise
             return False
+        self.names_group = GROUPS_CONFIG in configs
         return True
 
     async def own_configs(self) -> dict[str, str]:
@@ -107,12 +110,14 @@ class JobTopic:
         """Make a topic that has the configs `own` keep the group's records."""
         groups, stand_ins = groups_of(own), [key for key, each in _KEEP_ALL.items() if own.get(key) == each]
         is_chosen = any(key in own and key not in stand_ins for key in _RETENTIONS)
-        if self._group in groups or (is_chosen and not groups):
+        self.names_group = self._group in groups
+        if self.names_group or (is_chosen and not groups):
             return
         added = AlterableConfig(name=GROUPS_CONFIG, operation=AlterOperation.APPEND, value=group_item(self._group))
         removed = [AlterableConfig(name=key, operation=AlterOperation.DELETE) for key in stand_ins]
         try:
             await self.alter(added, *removed)
+            self.names_group = True
         except ApiError as error:
             if error.code not in _UNKNOWN_CONFIG:
                 raise
@@ -129,20 +134,19 @@ async def own_configs(admin: AdminCalls, resource: ConfigResource) -> dict[str, 
     return {each.name: each.value or "" for each in configs if each.source in _OWN}
 
 
-async def provide_retry_topic(admin: AdminCalls, group: str, source: str) -> str:
+async def provide_retry_topic(admin: AdminCalls, group: str, source: str) -> JobTopic:
     """Create the group's retry topic for `source` if it is missing, as durable as that topic. Raises ApiError."""
-    configs = dict(ROOM_FOR_COPIES)
-    topic = JobTopic(admin, retry_topic(group, source), group, configs)
-    known = {each.name: each for each in await admin.known_topics([source, topic.name])}
-    if topic.name in known:
-        with suppress(ApiError):  # few users may change it, and its creator has done what was possible
-            await topic.keep(await topic.own_configs())
-        return topic.name
-    replicas = -1
+    name, configs, replicas = retry_topic(group, source), dict(ROOM_FOR_COPIES), -1
+    known = {each.name: each for each in await admin.known_topics([source, name])}
     if source in known:
         replicas = min([len(each.replica_nodes) for each in known[source].partitions])
         if least := (await admin.describe_topic_config(_MIN_ISR, [source])).get(source):
             configs[_MIN_ISR] = least
+    topic = JobTopic(admin, name, group, configs)
+    if name in known:
+        with suppress(ApiError):  # few users may change it, and its creator has done what was possible
+            await topic.keep(await topic.own_configs())
+        return topic
     try:
         await topic.create(replicas)
     except ApiError as error:
@@ -152,4 +156,4 @@ async def provide_retry_topic(admin: AdminCalls, group: str, source: str) -> str
         raise ApiError(
             error.code, f"{text}. Allow this user to write it, and if it is missing: {topic.creation}"
         ) from None
-    return topic.name
+    return topic

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from raftkafka.client.admin.dead_letters import DeadLetter, LogReader, plain_headers
-from raftkafka.client.retry_topics import Origin, origin_of
+from raftkafka.client.retry_origin import Origin, origin_of
 from raftkafka.client.types import Headers, TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode

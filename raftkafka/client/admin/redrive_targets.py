@@ -1,7 +1,7 @@
 """The retry topics to which a redrive sends. Layer 3.
 
 Invariant: nothing is sent while the group's members read a topic without its retry topic, as Kafka's clients do unless
-they are told to. The letters would be passed, and their jobs would not run.
+they are told to, or while the group might skip what is sent. The letters would be passed, and their jobs would not run.
 """
 
 from __future__ import annotations
@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from raftkafka.client.admin.job_topics import provide_retry_topic
-from raftkafka.client.retry_topics import retry_topic
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.retry_topics import retry_topic
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin_calls import AdminCalls
@@ -32,11 +32,15 @@ class Targets:
         if source in self._prepared:
             return
         subscribed = await self._subscribed()
-        if source in subscribed and (name := self.name(source)) not in subscribed:
+        name = self.name(source)
+        if source in subscribed and name not in subscribed:
             text = f"the members of group {self._group_id!r} would not get the records: let them subscribe to {name}"
             raise ApiError(ErrorCode.INVALID_REQUEST, f"{text}. A Python worker does so if it may read that topic")
         if creates:
-            await provide_retry_topic(self._admin, self._group_id, source)
+            topic = await provide_retry_topic(self._admin, self._group_id, source)
+            if topic.names_group is False and name not in subscribed:
+                text = f"the group {self._group_id!r} might begin behind the records in {name}. First start its workers"
+                raise ApiError(ErrorCode.INVALID_REQUEST, f"{text}, or run `rk cluster upgrade` and `{topic.keeping}`")
         self._prepared.add(source)
 
     async def _subscribed(self) -> set[str]:

@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import Final, NamedTuple
 
 from raftkafka.client.retry_later import RetryLater
-from raftkafka.client.retry_topics import at_origin
+from raftkafka.client.retry_origin import at_origin
 from raftkafka.client.share.errors import RejectRecord
 from raftkafka.client.share.job import Job
 from raftkafka.client.share.rules_lookup import RulesLookup

@@ -18,7 +18,7 @@ from raftkafka.client.connection.pool import Channel
 from raftkafka.client.connection.router import Router
 from raftkafka.client.share.errors import AcknowledgementFailure
 from raftkafka.client.share.machine import ShareMachine
-from raftkafka.client.share.session import Partitions, Sent, Surroundings
+from raftkafka.client.share.session import Partitions, Sent, Surroundings, is_denied_retry
 from raftkafka.client.share.settings import ShareSettings
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api import Response
@@ -55,6 +55,7 @@ class ShareFetcher:
         self.failed = failed
         self.error: ApiError | None = None
         self.on_step: Callable[[], None] = lambda: None
+        self.on_denied_retry: Callable[[str], None] = lambda _: None
         self._router = router
         self._loop = asyncio.get_running_loop()
         self._assigned: tuple[TopicIdPartition, ...] = ()
@@ -150,6 +151,8 @@ class ShareFetcher:
                 key = TopicIdPartition(row.topic_id, PartitionIndex(row.partition))
                 if row.error_code is ErrorCode.KAFKA_STORAGE_ERROR and key in sent.fetched:
                     self._router.unreadable.refused(channel, sent.fetched[key])
+                elif key in sent.fetched and is_denied_retry(sent.fetched[key], row.error_code):
+                    self.on_denied_retry(sent.fetched[key].topic)
         elif not isinstance(answer, ApiError):
             channel.abort()
         self.wake()

@@ -11,6 +11,7 @@ import re
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import suppress
+from itertools import count
 from typing import Final, TypeVar
 
 from raftkafka.client.admin.admin import Admin
@@ -33,8 +34,8 @@ TAKES_LETTERS: Final = "errors.deadletterqueue.group.enable"
 PREFIX: Final = "errors.deadletterqueue.topic.name.prefix"
 BACKOFF_MS: Final = 3_000
 """The four waits between five deliveries add up to 45 s."""
-_RESETS_MAX: Final = 100
-_RESET_AGAIN_S: Final = 0.1
+_QUIET_TRIES: Final = 20
+_RESET_AGAIN_S: Final = 0.25
 
 _Result = TypeVar("_Result")
 
@@ -77,7 +78,8 @@ class GroupSetup:
             return False  # so is this one
         found = await self._unless_refused(self._admin.describe_configs([self._resource]))
         if not isinstance(found, _Refused):
-            await self._add_configs(found[self._resource], given)
+            # Copies would show an older group's records to the readers of its dead letters.
+            await self._add_configs(found[self._resource], given if is_new else {*given, COPY})
         elif is_new:  # an operator may have set any of the configs
             letters = await self._letters_name()
             self._commands += [self._letters(letters).creation, self._setting(_defaults(letters, given))]
@@ -85,14 +87,10 @@ class GroupSetup:
         return is_new and self._reset in (None, "earliest")
 
     async def start_at_earliest(self, topics: Sequence[str]) -> None:
-        """Call it from outside the group. It needs no right but READ, and covers a leader that lacks the new config.
-
-        Raises:
-            ApiError: also NON_EMPTY_GROUP if the group would skip the waiting jobs.
-        """
+        """Call it from outside the group. It needs no right but READ, and covers a leader that lacks the new config."""
         found = await self._admin.known_topics(topics)
         partitions = [TopicPartition(topic.name, each.partition) for topic in found for each in topic.partitions]
-        for _ in range(_RESETS_MAX if partitions else 0):
+        for tries in count(1) if partitions else ():
             try:
                 await self._admin.reset_share_group_offsets(self._group, partitions, ToEarliest())
             except ApiError as error:
@@ -102,11 +100,9 @@ class GroupSetup:
                 return
             if self._reset is not None or await self._has_started():  # another worker was quicker
                 return
-            await sleep(_RESET_AGAIN_S)  # the other members are leaving for the same step
-        if partitions:
-            command = self._setting({RESET: "earliest"})
-            text = f"the new group {self._group} has idle members, and would skip the waiting jobs. Run: {command}"
-            raise ApiError(ErrorCode.NON_EMPTY_GROUP, text)
+            if tries == _QUIET_TRIES:
+                self._warn(f"the new group {self._group} has a member that has not fetched yet: waiting for it")
+            await sleep(_RESET_AGAIN_S)  # the other members leave for the same step, fetch, or time out
 
     async def _has_started(self) -> bool:
         offsets = await self._admin.list_share_group_offsets(self._group)

@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Any
 
 from raftkafka.client.retry_header import retry_mark
 from raftkafka.client.retry_later import RetryLater, check_attempts, headers_of_copy
-from raftkafka.client.retry_topics import Origin, retry_topic, without_origin
+from raftkafka.client.retry_origin import Origin, without_origin
 from raftkafka.client.share.member import ShareMember
 from raftkafka.client.types import ShareRecord
 from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.retry_topics import retry_topic
 
 if TYPE_CHECKING:
     from raftkafka.client.producer.producer import Producer

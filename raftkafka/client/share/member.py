@@ -16,7 +16,6 @@ from typing import Final
 
 from raftkafka.client.connection.coordinator import KeyCoordinator
 from raftkafka.client.connection.router import Router
-from raftkafka.client.retry_topics import retry_topic
 from raftkafka.client.share.fetcher import ShareFetcher
 from raftkafka.client.share.settings import ShareSettings
 from raftkafka.model.api.cluster import Metadata
@@ -24,6 +23,7 @@ from raftkafka.model.api.consumer_groups import JOIN_EPOCH, LEAVE_EPOCH
 from raftkafka.model.api.share_groups import ShareGroupHeartbeat, ShareGroupHeartbeatResponse
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.ids import MemberId, TopicId, TopicIdPartition
+from raftkafka.model.retry_topics import retry_topic
 
 _log = logging.getLogger("raftkafka.client")
 
@@ -66,7 +66,10 @@ class ShareMember:
         self._partition_count = 0
         self._news = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
+        self._unreadable: set[str] = set()
+        """The retry topics that this user may describe, but not read."""
         router.on_update.append(self._look)
+        fetcher.on_denied_retry = self._drop
 
     def subscribe(self, topics: tuple[str, ...]) -> None:
         self.topics = topics
@@ -114,6 +117,14 @@ class ShareMember:
                 await self._coordinator.ask_until(request, _code, timeout_s=LEAVE_TIMEOUT_S)
             except RaftKafkaError as error:
                 _log.debug("group %s: leaving failed: %s", self._settings.group_id, error)
+
+    def _drop(self, topic: str) -> None:
+        if topic in self.topics:
+            self._fetcher.fail(ApiError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, f"this user may not read {topic}"))
+        elif topic not in self._unreadable:
+            _log.warning("this user may not read the retry topic %s, whose jobs wait for another worker", topic)
+            self._unreadable.add(topic)
+            self.look_again()
 
     def _look(self) -> None:
         """Ask for new partitions at once, such as those of a topic that this consumer has just created."""
@@ -169,7 +180,7 @@ class ShareMember:
     async def _find_topics(self) -> None:
         """The router tracks only the retry topics that exist, because its requests may create a topic without configs."""
         topics, self._is_outdated = self.topics, False
-        names = {*topics, *[retry_topic(self._settings.group_id, each) for each in topics]}
+        names = {*topics, *[retry_topic(self._settings.group_id, each) for each in topics]} - self._unreadable
         request = Metadata(topics=tuple(sorted(names)), allow_auto_topic_creation=False)
         found = (await self._router.ask_any(request, timeout_s=self._settings.request_timeout_s)).topics
         allowed = [each.name for each in found if each.error_code is not ErrorCode.TOPIC_AUTHORIZATION_FAILED]

@@ -6,7 +6,7 @@ import asyncio
 from asyncio.tasks import sleep
 from contextlib import suppress
 
-from raftkafka.client.retry_topics import at_origin
+from raftkafka.client.retry_origin import at_origin
 from raftkafka.client.share.fetcher import ShareFetcher
 from raftkafka.client.share.lots import Lot
 from raftkafka.client.types import ShareRecord

@@ -36,6 +36,7 @@ from raftkafka.model.encoding.fields import INT32_MAX
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.frozen import frozen, mutable
 from raftkafka.model.ids import MemberId, NodeId, PartitionIndex, TopicIdPartition
+from raftkafka.model.topics import RETRY_PREFIX
 
 _log = logging.getLogger("raftkafka.client")
 
@@ -243,7 +244,7 @@ class ShareSession:
                 continue
             if row.error_code is not ErrorCode.NONE:
                 self._pause(now + settings.backoff.first_s)  # it does not grow: the other partitions may be fine
-                if not row.error_code.retriable:
+                if not (row.error_code.retriable or is_denied_retry(name, row.error_code)):
                     self._surroundings.refused(ApiError(row.error_code, f"{name}: {row.error_message or ''}"))
             elif row.acquired:
                 lot = Lot(key, name, lock_s, now, is_reserved=is_reserved)
@@ -262,3 +263,8 @@ def _rows(parcels: Parcels) -> tuple[SharePartitionRow, ...]:
 
 def _row(key: TopicIdPartition) -> SharePartitionRow:
     return SharePartitionRow(topic_id=key.topic_id, partition=key.partition)
+
+
+def is_denied_retry(place: TopicPartition, code: ErrorCode) -> bool:
+    """The member has chosen such a topic itself, so the refusal must not end the work on the others."""
+    return code is ErrorCode.TOPIC_AUTHORIZATION_FAILED and place.topic.startswith(RETRY_PREFIX)

@@ -20,7 +20,7 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.handlers import HandlerThreads, complete, in_own_context, is_async
 from raftkafka.client.outputs import Outputs
 from raftkafka.client.retry_later import RetryLater, verdict_in
-from raftkafka.client.retry_topics import at_origin
+from raftkafka.client.retry_origin import at_origin
 from raftkafka.client.share.errors import AcknowledgementFailure
 from raftkafka.client.share.failure_log import Describe, FailureLog
 from raftkafka.client.share.fetcher import ShareFetcher

@@ -151,4 +151,4 @@ async def test_a_topic_keeps_everything_until_the_cluster_knows_the_config(clust
         await cluster.advance(8 * DAY_S)
         assert len(await cluster.records("early")) == 1
         await topic.keep(await topic.own_configs())
-        assert await topic.own_configs() == {GROUPS_CONFIG: "g"}
+        assert await topic.own_configs() == {GROUPS_CONFIG: "g", "cleanup.policy": "delete"}

@@ -84,6 +84,16 @@ async def test_a_job_that_fits_only_compressed_comes_back_to_its_group_alone(clu
     assert len(await cluster.records("orders")) == 2
 
 
+async def test_a_group_that_might_skip_the_records_stops_the_run(cluster, admin):
+    await make_queue(admin, {})
+    await admin.create_topic(RETRIES.topic, configs={"retention.ms": "-1"})
+    async with Producer(cluster.bootstrap) as producer:
+        await fail(producer, b"key")
+    with pytest.raises(ApiError, match="might begin behind the records"):
+        await admin.redrive_dead_letters("g")
+    assert len(await admin.list_dead_letters("g")) == 1
+
+
 @pytest.mark.parametrize("dry_run", [False, True])
 async def test_members_that_would_not_get_the_records_stop_the_run(cluster, admin, dry_run):
     async with busy_queue(cluster.bootstrap) as ann:

@@ -9,7 +9,7 @@ import pytest
 from raftkafka.client import Admin, Producer, RetryLater, ShareConsumer
 from raftkafka.client.admin.job_topics import provide_retry_topic
 from raftkafka.testing import Cluster
-from tests.support.groups.worker_queue import SHORT_LOCK, Queue, polled
+from tests.support.groups.worker_queue import SHORT_LOCK, Queue, accept, polled
 from tests.support.waiting import PATIENCE_S, eventually
 
 HOUR_S = 3_600
@@ -85,6 +85,21 @@ async def test_a_poll_gets_a_retry_that_arrived_while_the_group_had_no_members(q
         consumer.acknowledge(record)
         await consumer.commit()
     assert [each.state for each in await queue.cluster.share_records(RETRIES, "g")] == ["accepted"]
+
+
+async def test_a_worker_that_may_not_read_its_retry_topic_does_the_other_jobs(queue, caplog):
+    async with Admin(queue.cluster.bootstrap) as admin:
+        await provide_retry_topic(admin, "g", "jobs")
+        await queue.cluster.fail("ShareFetch", "TOPIC_AUTHORIZATION_FAILED", times=None, topic=RETRIES)
+
+        async def has_dropped_it():
+            return [each.topics for each in (await admin.describe_share_groups(["g"]))[0].members] == [("jobs",)]
+
+        async with queue.worker(accept):
+            await eventually(has_dropped_it, "the member leaves the retry topic out")
+            await queue.put(1)
+            await queue.consumed()
+    assert caplog.text.count("may not read the retry topic") == 1
 
 
 async def test_another_group_skips_a_copy_that_an_older_worker_has_written(queue):

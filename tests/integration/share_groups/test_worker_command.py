@@ -135,14 +135,14 @@ async def test_an_operators_configs_stay(queue, start):
     assert await own_configs(Admin(queue.cluster.bootstrap)) == DEFAULTS | own
 
 
-@pytest.mark.release
 async def test_an_existing_group_gets_the_missing_configs_and_keeps_its_offsets(queue, start):
     await queue.configure({})
     await queue.put(1)
     async with queue.member() as consumer:
         consumer.acknowledge(*await polled(consumer, 1))
     await start(queue.cluster, "plain").says("takes the jobs")
-    assert await own_configs(Admin(queue.cluster.bootstrap)) == DEFAULTS
+    without_copies = {name: value for name, value in DEFAULTS.items() if "copy" not in name}
+    assert await own_configs(Admin(queue.cluster.bootstrap)) == without_copies
     assert await queue.states() == [("accepted", 1)]
 
 

@@ -7,9 +7,9 @@ from contextlib import asynccontextmanager
 
 from raftkafka.client import Admin, AlterableConfig, ConfigResource, Producer, ResourceType, TopicPartition
 from raftkafka.client.connection.connection import Connection
-from raftkafka.client.retry_topics import retry_topic
 from raftkafka.model import dead_letters
 from raftkafka.model.api.share_fetch import Failure
+from raftkafka.model.retry_topics import retry_topic
 from tests.support.share_members import ACCEPT, REJECT, RELEASE, Worker
 from tests.support.waiting import eventually
 

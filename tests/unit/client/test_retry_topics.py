@@ -6,17 +6,19 @@ import pytest
 
 from raftkafka.client import RejectRecord, RetryLater, ShareRecord
 from raftkafka.client.retry_later import verdict_in
-from raftkafka.client.retry_topics import Origin, at_origin, retry_topic
+from raftkafka.client.retry_origin import Origin, at_origin
+from raftkafka.model.retry_topics import retry_topic
 from raftkafka.model.schedules import schedule_of
 from raftkafka.model.topics import collision_key, why_illegal
 
 
 def test_each_group_and_topic_has_its_own_legal_name():
-    groups = ["a", "a.b", "a_b", "a-b", "a b", "가", "나", "g" * 300, "g" * 301]
+    groups = ["a", "a.b", retry_topic("a.b", "c").split(".")[1], "x_y", "a-b", "a b", "가", "나", "g" * 300, "g" * 301]
     topics = ["c", "b.c", "t" * 249, "t" * 248]
     names = [retry_topic(*each) for each in product(groups, topics)]
     assert names[0] == "__retry.a.c"
     assert len(set(map(collision_key, names))) == len(names)
+    assert len({each.split(".")[1] for each in names}) == len(groups)
     assert not any(why_illegal(schedule_of(each)) for each in names)
 
 

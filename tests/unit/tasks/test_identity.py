@@ -55,10 +55,22 @@ def test_a_wrapper_without_a_name_of_its_own_is_refused():
     def send_invoice():
         pass
 
-    with pytest.raises(ValueError, match=r"send_invoice functools\.wraps, or the task a name"):
-        task(timed(send_invoice))
-    assert task(timed(send_invoice), name="invoice").name == "invoice"
-    assert task(wraps(send_invoice)(timed(send_invoice))).name.endswith("<locals>.send_invoice")
+    with pytest.raises(ValueError, match="would name every task that this decorator or factory makes"):
+        task(timed(send_invoice)).enqueue()
+    assert task(timed(send_invoice), name="invoice")._entry.is_named
+    assert task(wraps(send_invoice)(timed(send_invoice)))._entry.is_named
+
+
+def test_the_only_task_that_a_factory_has_made_here_runs_but_is_not_sent_to_a_cluster():
+    def make(table):
+        def purge(table=table):
+            return table
+
+        return task(purge)
+
+    with pytest.raises(ValueError, match="give the wrapper"):
+        (purge := make("carts")).enqueue()
+    assert run(purge.name) == "carts"
 
 
 def timed(function):
@@ -80,6 +92,8 @@ def test_of_two_tasks_from_one_factory_the_first_enqueues_nothing_and_no_worker_
     first = make("csv")
     registry.check()
     second = make("pdf")
+    with pytest.raises(RetryLater):
+        run(second.name)
     with InMemoryQueue() as queue:
         with pytest.raises(ValueError, match="several functions are defined as the task"):
             first.using(delay=1).enqueue()
@@ -119,8 +133,8 @@ def test_a_module_that_is_loaded_again_keeps_its_tasks(load, registry):
 def test_an_application_has_the_name_of_its_project(load, tmp_path, monkeypatch, root, files, name):
     load(root, files)
     assert application.application_of("store.jobs") == (name or str(tmp_path / root))
-    monkeypatch.setenv(application.VARIABLE, "given")
-    assert application.application_of("store.jobs") == "given"
+    monkeypatch.setenv(application.VARIABLE, "Given_Name")
+    assert application.application_of("store.jobs") == "given-name"
 
 
 def test_a_damaged_project_file_is_named(load):
@@ -153,6 +167,15 @@ def test_a_job_with_a_newer_argument_waits_and_a_bug_does_not(decorated):
         run(name, 1, "newer")
     with pytest.raises(TypeError, match="unsupported operand"):
         run(name, "text")
+
+
+def test_a_misfit_counts_the_arguments_that_a_decorator_adds():
+    def mail(context, to):
+        pass
+
+    name = task(wraps(mail)(lambda *args: mail("context", *args))).name
+    with pytest.raises(RetryLater):
+        run(name, "ada", "newer")
 
 
 def test_a_long_name_makes_no_long_line(caplog):

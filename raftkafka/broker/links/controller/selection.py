@@ -10,6 +10,7 @@ from typing import Final
 from raftkafka.broker.groups.regexes import compile_plain_regex
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.retry_topics import source_of
 from raftkafka.model.rights import AclBinding, AclResourceType, PatternType
 from raftkafka.model.schedules import HIDDEN_PREFIXES, owner_of
 from raftkafka.model.topics import INTERNAL_TOPICS, SCHEMAS_TOPIC, SUBJECT_PREFIX, why_illegal
@@ -38,10 +39,10 @@ class Selection:
 
     @cached_property
     def _topics(self) -> Callable[[str], bool]:
-        """A default schedule follows with its target, unless it is excluded."""
+        """A default schedule follows with its target, and a retry topic with its source, unless it is excluded."""
         matches = _matcher(self._settings.topics, self._settings.excluded_topics)
         is_excluded = self.excludes_topic
-        return lambda name: (matches(name) or matches(owner_of(name))) and not is_excluded(name)
+        return lambda name: any(map(matches, _followed_with(name))) and not is_excluded(name)
 
     @cached_property
     def has_group(self) -> Callable[[str], bool]:
@@ -65,7 +66,7 @@ class Selection:
     def excludes_topic(self) -> Callable[[str], bool]:
         """Whether the operator has expressly left out a topic. One that no pattern matches does not count."""
         matches = _matcher(self._settings.excluded_topics, ())
-        return lambda name: matches(name) or matches(owner_of(name))
+        return lambda name: any(map(matches, _followed_with(name)))
 
     def has_topic(self, topic: SourceTopic) -> bool:
         # A default schedule or a retry topic is marked as internal only to hide it from the patterns of consumers.
@@ -79,6 +80,10 @@ class Selection:
         if acl.resource_type == AclResourceType.TOPIC:
             return self._topics(SCHEMAS_TOPIC if acl.resource_name.startswith(SUBJECT_PREFIX) else acl.resource_name)
         return acl.resource_type != AclResourceType.GROUP or self.has_group(acl.resource_name)
+
+
+def _followed_with(name: str) -> set[str]:
+    return {name, owner_of(name), source_of(owner_of(name))}
 
 
 def _matcher(included: tuple[str, ...], excluded: tuple[str, ...]) -> Callable[[str], bool]:

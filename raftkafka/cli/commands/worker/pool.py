@@ -33,7 +33,7 @@ class _Child:
         self._link, theirs = socket.socketpair()
         with theirs:
             command = [sys.executable, "-P", "-m", _PROGRAM, function, str(theirs.fileno()), str(os.getpid())]
-            self._process = subprocess.Popen(  # noqa: S603 - our own program
+            self._process = subprocess.Popen(
                 command, stdin=subprocess.DEVNULL, pass_fds=[theirs.fileno()], start_new_session=True
             )
         self._link.setblocking(False)

@@ -107,6 +107,10 @@ def test_defaults_here_neither_refuse_a_batch_nor_lose_records_that_the_source_k
 def test_a_default_schedule_follows_with_its_target(topics, excluded, follows):
     selection = Selection(LinkSettings(bootstrap_servers="source:9092", topics=topics, excluded_topics=excluded))
     assert selection.has_topic(SimpleNamespace(name="__schedule.t", is_internal=False)) == follows
+    assert selection.has_topic(SimpleNamespace(name="__schedule.__retry.g.t", is_internal=True)) == follows
+    assert selection.has_topic(SimpleNamespace(name="__retry.g.t", is_internal=True)) == (
+        follows or "__schedule.*" in excluded
+    )
 
 
 @pytest.mark.parametrize(("name", "follows"), [("__schedule.t", True), ("__retry.g", True), ("__other", False)])

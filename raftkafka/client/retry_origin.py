@@ -1,25 +1,20 @@
-"""Names the topic in which one share group gets the jobs of one topic again. Layer 3, pure.
+"""Where the job of a copy in a retry topic began. Layer 3, pure.
 
-A copy there has the header `retry-of`, whose value is `TOPIC PARTITION OFFSET`. Invariants: no two pairs of a group and
-a topic share a retry topic. The header counts only in the retry topic of the topic that it names, because a job may
-pass its headers on.
+A copy has the header `retry-of`, whose value is `TOPIC PARTITION OFFSET`. Invariant: the header counts only in the retry
+topic of the topic that it names, because a job may pass its headers on.
 """
 
 from __future__ import annotations
 
 import re
-from functools import lru_cache
-from hashlib import sha256
 from typing import Final, NamedTuple
 
 from raftkafka.client.types import Headers, ShareRecord
-from raftkafka.model.schedules import PREFIX as SCHEDULE_PREFIX
-from raftkafka.model.topics import NAME_MAX_CHARS, RETRY_PREFIX
+from raftkafka.model.retry_topics import retry_topic
+from raftkafka.model.topics import RETRY_PREFIX
 
 ORIGIN_HEADER: Final = "retry-of"
 _ORIGIN: Final = re.compile(rb"([\w.-]{1,249}) (\d{1,9}) (\d{1,18})")
-_NAME_MAX_CHARS: Final = NAME_MAX_CHARS - len(SCHEDULE_PREFIX)
-_DIGEST_CHARS: Final = 12
 
 
 class Origin(NamedTuple):
@@ -31,17 +26,6 @@ class Origin(NamedTuple):
 
     def put_in(self, headers: Headers) -> Headers:
         return (*without_origin(headers), (ORIGIN_HEADER, f"{self.topic} {self.partition} {self.offset}".encode()))
-
-
-@lru_cache(maxsize=1_000)
-def retry_topic(group: str, topic: str) -> str:
-    """`__retry.GROUP.TOPIC`, with a digest if that name would be illegal or ambiguous. Dots and underscores collide."""
-    plain = re.sub(r"[^A-Za-z0-9-]", "-", group)
-    name = f"{RETRY_PREFIX}{plain}.{topic}"
-    if plain == group and len(name) <= _NAME_MAX_CHARS:
-        return name
-    digest = sha256(f"{topic} {group}".encode()).hexdigest()[:_DIGEST_CHARS]
-    return f"{name[: _NAME_MAX_CHARS - _DIGEST_CHARS - 1]}.{digest}"
 
 
 def origin_of(group: str, place: Origin, headers: Headers) -> Origin:
