@@ -1,0 +1,1 @@
+"""Empty tasks beside Celery and Dramatiq on Redis (METHODS.md#tasks)."""
