@@ -194,7 +194,9 @@ def test_a_transaction_that_is_compacted_away_during_a_pause_stays_aborted(kafka
     for topic in topics:
         wait_despite_errors(partial(is_gone, topic), f"the source has compacted {topic}")
     rk("resume", "compacted")
-    rk("promote", "compacted")
+    wait_despite_errors(lambda: here.ends(topics) == source.ends(topics), "the link has caught up")
+    rk("promote", "compacted", code=1)  # the pause has outlasted the tombstones too
+    rk("promote", "compacted", "--force")
     for log in here.read(topics, "read_committed").values():
         assert {each.value for each in log} - {b"roll", b"survivor"} == {b"committed"}
 
