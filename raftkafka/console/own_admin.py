@@ -20,7 +20,8 @@ class OwnAdmin(Admin):
     async def dead_letters(self, group_id: str, topic: str, scan_limit: int) -> AsyncGenerator[DeadLetter, None]:
         """As `list_dead_letters`, one by one, so that the caller need not keep them. A letter may lack its first headers."""
         waiting = await self._waiting_letters(group_id, topic, None, needs_all_headers=False)
+        settled = self._settled_letters(group_id, must_know=False)
         async with aclosing(waiting.pages(scan_limit)) as pages:
             async for page in pages:
-                for each in page.letters:
+                for each in await settled.others(page.letters):
                     yield each

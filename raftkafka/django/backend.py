@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
-from datetime import UTC, datetime
+from functools import partial
 from typing import Any
 
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.utils import timezone
 
-from raftkafka.django.framework import BaseTaskBackend, Task, TaskResult, TaskResultStatus, task_enqueued
+from raftkafka.client.jobs.calls import topic_of
+from raftkafka.django.framework import BaseTaskBackend, Task, TaskResult, task_enqueued
+from raftkafka.django.results import new_result, reported_result
 from raftkafka.tasks.application import application_of
-from raftkafka.tasks.calls import Call, topic_of
+from raftkafka.tasks.reports import blocking, report_on
 from raftkafka.tasks.sending import Sending, new_call
 
 
@@ -25,6 +27,7 @@ class Backend(BaseTaskBackend):
 
     supports_async_task = True
     supports_defer = True
+    supports_get_result = True
 
     def __init__(self, alias: str, params: dict[str, Any]) -> None:
         super().__init__(alias, params)
@@ -52,34 +55,19 @@ class Backend(BaseTaskBackend):
         task_enqueued.send_robust(type(self), task_result=result)
         return result
 
+    def get_result(self, result_id: str) -> TaskResult:
+        """Raises TaskResultDoesNotExist, or RaftKafkaError."""
+        report = blocking(partial(report_on, str(result_id), self._topics(), with_result=True))
+        return reported_result(result_id, report, self.alias)
+
+    async def aget_result(self, result_id: str) -> TaskResult:
+        report = await report_on(str(result_id), self._topics(), with_result=True)
+        return reported_result(result_id, report, self.alias)
+
+    def _topics(self) -> list[str]:
+        return sorted(map(topic_of, self.queues))
+
 
 def project_module(task: Task) -> str:
     """The module that names the application. The tasks of an installed app belong to the project that uses it."""
     return str(settings.SETTINGS_MODULE or os.environ.get("DJANGO_SETTINGS_MODULE") or task.func.__module__)
-
-
-def new_result(task: Task, call: Call) -> TaskResult:
-    """The result of a job that has not started."""
-    enqueued_at = None if call.enqueued_ms is None else datetime.fromtimestamp(call.enqueued_ms / 1000, UTC)
-    if enqueued_at is not None and not settings.USE_TZ:
-        enqueued_at = timezone.make_naive(enqueued_at, timezone.get_default_timezone())
-    return TaskResult(
-        task=task,
-        id=call.id,
-        status=TaskResultStatus.READY,
-        enqueued_at=enqueued_at,
-        started_at=None,
-        last_attempted_at=None,
-        finished_at=None,
-        args=call.args,
-        kwargs=call.kwargs,
-        backend=task.backend,
-        errors=[],
-        worker_ids=[],
-    )
-
-
-def set_fields(result: TaskResult, **fields: object) -> None:
-    """A result is frozen for applications, and its backend updates it."""
-    for name, value in fields.items():
-        object.__setattr__(result, name, value)

@@ -16,8 +16,9 @@ from django.db import close_old_connections, reset_queries
 from django.utils import timezone
 from django.utils.module_loading import autodiscover_modules
 
+from raftkafka.client.jobs.calls import Call
 from raftkafka.client.retry_later import RetryLater, verdict_in
-from raftkafka.django.backend import Backend, new_result, project_module, set_fields
+from raftkafka.django.backend import Backend, project_module
 from raftkafka.django.framework import (
     Task,
     TaskContext,
@@ -28,7 +29,7 @@ from raftkafka.django.framework import (
     task_finished,
     task_started,
 )
-from raftkafka.tasks.calls import Call
+from raftkafka.django.results import new_result, set_fields, store_value
 from raftkafka.tasks.registry import REGISTRY, Entry
 from raftkafka.tasks.running import current_job
 
@@ -47,9 +48,11 @@ def register_project() -> None:
         raise ImproperlyConfigured("the project has no task: define one in the module `tasks` of an installed app")
     for task in tasks:
         for queue in {queue for backend in backends for queue in backend.queues}:  # `using` may choose any of them
-            REGISTRY.add(
-                Entry(task.module_path, task.func, queue=queue, module=project_module(task), run=partial(_run, task))
+            entry = Entry(
+                task.module_path, task.func, queue=queue, module=project_module(task), run=partial(_run, task)
             )
+            entry.stores_results = True
+            REGISTRY.add(entry)
 
 
 def _imported_tasks() -> list[Task]:
@@ -59,7 +62,7 @@ def _imported_tasks() -> list[Task]:
     return [each for each in values if issubclass(type(each), Task)]  # `isinstance` would evaluate lazy objects
 
 
-def _run(task: Task, call: Call) -> None:
+def _run(task: Task, call: Call, topic: str) -> None:
     job, now = current_job(), timezone.now()
     result = new_result(task, call)
     # Django counts the attempts by their workers, and the earlier ones are not known.
@@ -68,12 +71,12 @@ def _run(task: Task, call: Call) -> None:
     reset_queries()
     close_old_connections()
     try:
-        _call(task, call, result)
+        _call(task, call, topic, result)
     finally:
         close_old_connections()
 
 
-def _call(task: Task, call: Call, result: TaskResult) -> None:
+def _call(task: Task, call: Call, topic: str, result: TaskResult) -> None:
     """The error of a receiver is only logged, because it would repeat a job that has succeeded."""
     task_started.send_robust(Backend, task_result=result)
     context = [TaskContext(task_result=result)] if task.takes_context else []
@@ -87,5 +90,6 @@ def _call(task: Task, call: Call, result: TaskResult) -> None:
         set_fields(result, status=TaskResultStatus.FAILED, finished_at=timezone.now())
         task_finished.send_robust(Backend, task_result=result)
         raise
+    store_value(topic, call, returned)
     set_fields(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now(), _return_value=returned)
     task_finished.send_robust(Backend, task_result=result)

@@ -1,4 +1,4 @@
-"""The topic configs of a queue (docs/design/share-groups.md#retention-that-waits). Layer 0."""
+"""The topics of a queue, and its configs (docs/design/share-groups.md#retention-that-waits). Layer 0."""
 
 from __future__ import annotations
 
@@ -7,6 +7,13 @@ from collections.abc import Mapping
 from typing import Final
 from urllib.parse import quote, unquote
 
+from raftkafka.model.retry_topics import fitted
+from raftkafka.model.topics import NAME_MAX_CHARS
+
+QUEUE_PREFIX: Final = "tasks."
+_MARKS: Final = "tasks-marks."
+_RESULTS: Final = "tasks-results."
+CRON_PREFIX: Final = "tasks-cron."
 GROUPS_CONFIG: Final = "retention.share.groups"
 """The topic config that lists the share groups whose unfinished records the topic keeps."""
 APPLICATION_CONFIG: Final = "tasks.application"
@@ -14,6 +21,27 @@ APPLICATION_CONFIG: Final = "tasks.application"
 QUEUE_CONFIGS: Final = frozenset({GROUPS_CONFIG, APPLICATION_CONFIG})
 
 _ENCODED: Final = re.compile(r"[%,\s]")
+
+
+def marks_topic(topic: str) -> str:
+    """Has the cancellations of the queue with this topic."""
+    return _companion(_MARKS, topic)
+
+
+def results_topic(topic: str) -> str:
+    return _companion(_RESULTS, topic)
+
+
+def queue_topic_of(name: str) -> str | None:
+    """The topic of the queue whose marks, results or ticks this topic has."""
+    if name.startswith((_MARKS, _RESULTS, CRON_PREFIX)):
+        return QUEUE_PREFIX + name.partition(".")[2]
+    return None
+
+
+def _companion(prefix: str, topic: str) -> str:
+    queue = topic.removeprefix(QUEUE_PREFIX)
+    return prefix + fitted(queue, queue, NAME_MAX_CHARS - len(prefix))
 
 
 def group_item(group_id: str) -> str:

@@ -20,8 +20,8 @@ _DIGEST: Final = re.compile(r"--[0-9a-f]{12}\Z")
 @lru_cache(maxsize=1_000)
 def retry_topic(group: str, topic: str) -> str:
     """`__retry.GROUP.TOPIC`. A part that does not fit is changed, and gets a digest. The schedule's name must fit too."""
-    prefix = f"{RETRY_PREFIX}{_fitted(group, re.sub(r'[^A-Za-z0-9_-]', '-', group), GROUP_MAX_CHARS)}."
-    return prefix + _fitted(topic, topic, NAME_MAX_CHARS - len(SCHEDULE_PREFIX) - len(prefix))
+    prefix = f"{RETRY_PREFIX}{fitted(group, re.sub(r'[^A-Za-z0-9_-]', '-', group), GROUP_MAX_CHARS)}."
+    return prefix + fitted(topic, topic, NAME_MAX_CHARS - len(SCHEDULE_PREFIX) - len(prefix))
 
 
 def source_of(name: str) -> str:
@@ -29,7 +29,8 @@ def source_of(name: str) -> str:
     return name.removeprefix(RETRY_PREFIX).partition(".")[2] if name.startswith(RETRY_PREFIX) else name
 
 
-def _fitted(whole: str, legal: str, room: int) -> str:
+def fitted(whole: str, legal: str, room: int) -> str:
+    """`whole`, or else the start of its `legal` form with a digest, in at most `room` characters."""
     if legal == whole and len(whole) <= room and not _DIGEST.search(whole):
         return whole
     digest = f"--{sha256(whole.encode()).hexdigest()[:12]}"

@@ -13,13 +13,16 @@ from operator import methodcaller
 from types import FunctionType
 from typing import Any, Generic, NamedTuple, ParamSpec, Protocol, Self, TypedDict, TypeVar, Unpack, cast, overload
 
+from raftkafka.client.jobs.calls import DEFAULT_QUEUE, Call
 from raftkafka.client.producer.due_times import Delay, due_ms_of
 from raftkafka.client.types import WallClock
-from raftkafka.tasks.calls import DEFAULT_QUEUE, Call
 from raftkafka.tasks.cron import Cron
+from raftkafka.tasks.diversions import DIVERSIONS
+from raftkafka.tasks.job import Enqueued, Job
 from raftkafka.tasks.limits import limits_of, seconds_of
 from raftkafka.tasks.registry import REGISTRY, Entry, path_of
-from raftkafka.tasks.sending import DIVERSIONS, ENQUEUE_TIMEOUT_S, Enqueued, Sending, new_call
+from raftkafka.tasks.sending import ENQUEUE_TIMEOUT_S, Sending, new_call
+from raftkafka.tasks.storing import run_and_store
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
@@ -106,6 +109,10 @@ class Task(Generic[_P, _R]):
         """`enqueue_many` for code on an event loop."""
         return await self._sending(self._calls(arguments)).await_all()
 
+    def job(self, job_id: str, /) -> Job:
+        """The job with this id in the task's queue."""
+        return Job(job_id, self.queue)
+
     def _calls(self, arguments: Iterable[object]) -> list[Call]:
         calls = []
         for each in arguments:
@@ -136,7 +143,8 @@ class TaskOptions(TypedDict, total=False):
 
     `retries`: how often a job that raises is tried again. `backoff`: the longest wait before the first retry, which then
     doubles. `timeout`: after this time, an attempt is ended and has failed. `cron`: an expression such as "30 2 * * *",
-    at whose times in the time `zone` (default UTC) a job without arguments is enqueued.
+    at whose times in the time `zone` (default UTC) a job without arguments is enqueued. `result`: the value that
+    the task returns is stored for `Job.result`.
     """
 
     retries: int | None
@@ -144,6 +152,7 @@ class TaskOptions(TypedDict, total=False):
     timeout: Delay | None
     cron: str | None
     zone: str | None
+    result: bool
 
 
 @overload
@@ -187,6 +196,10 @@ def task(
     entry = Entry(
         name or path_of(function), function, queue=queue, module=function.__module__, limits=limits, cron=cron
     )
+    if type(stores_result := options.get("result", False)) is not bool:
+        raise TypeError(f"result must be True or False, not {stores_result!r}")
+    if stores_result:
+        entry.run, entry.stores_results = partial(run_and_store, function), True
     entry.is_named = name is not None or _has_own_path(function)
     REGISTRY.add(entry)
     return Task(function, entry)

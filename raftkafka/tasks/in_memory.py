@@ -11,19 +11,24 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from heapq import heappop, heappush
+from heapq import heapify, heappop, heappush
 from inspect import iscoroutine
 from itertools import count, islice, takewhile
-from typing import Any, Final, NamedTuple, Self
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
 
 from raftkafka.client.handlers import HandlerThreads, complete, without_stop_iteration
+from raftkafka.client.jobs.calls import call_in
+from raftkafka.client.jobs.states import UNFINISHED, Cancellation, JobState
 from raftkafka.client.producer.due_times import Delay, due_ms_of
 from raftkafka.client.retry_later import RetryLater, check_attempts, headers_of_copy, verdict_in
+from raftkafka.client.share.verdicts import failure_of
 from raftkafka.client.types import Headers, RecordMetadata, ShareRecord, WallClock
-from raftkafka.tasks.calls import call_in
+from raftkafka.tasks.diversions import DIVERSIONS
 from raftkafka.tasks.registry import REGISTRY
 from raftkafka.tasks.running import run_job, time_limit
-from raftkafka.tasks.sending import DIVERSIONS
+
+if TYPE_CHECKING:
+    from raftkafka.tasks.reports import Report
 
 JOBS_MAX: Final = 100_000
 """How many jobs one `run` may start. Tasks that enqueue each other without end then fail the test."""
@@ -51,13 +56,17 @@ class InMemoryQueue:
         self._offsets = count()
         self._waiting: list[tuple[int, int, ShareRecord]] = []
         """A heap by due time and offset."""
+        self._reports: dict[tuple[str, str], Report] = {}
+        """By topic and id."""
+        self._unwanted: set[tuple[str, str]] = set()
+        """The jobs that were cancelled while they ran."""
 
     def __enter__(self) -> Self:
-        DIVERSIONS.append(self._add)
+        DIVERSIONS.append(self)
         return self
 
     def __exit__(self, *_: object) -> None:
-        DIVERSIONS.remove(self._add)
+        del DIVERSIONS[-1 - DIVERSIONS[::-1].index(self)]
 
     @property
     def now(self) -> datetime:
@@ -81,7 +90,7 @@ class InMemoryQueue:
             Exception: that of a job, which is then gone from the queue. It is RejectRecord after the last `RetryLater`.
         """
         for record in self._due(advance):
-            with self._retrying(record):
+            with self, self._retrying(record):
                 result = run_job(record, _in_own_thread)
                 if iscoroutine(result):
                     asyncio.run(complete(result))
@@ -89,7 +98,7 @@ class InMemoryQueue:
     async def arun(self, *, advance: Delay = 0) -> None:
         """`run` on the caller's event loop. Plain tasks run in a thread, as in a worker."""
         for record in self._due(advance):
-            with self._retrying(record):
+            with self, self._retrying(record):
                 await complete(
                     await asyncio.to_thread(without_stop_iteration, partial(run_job, record, _in_own_thread))
                 )
@@ -97,10 +106,43 @@ class InMemoryQueue:
     def _add(
         self, topic: str, value: bytes | None, delay: Delay | None, at: datetime | None, headers: Headers = ()
     ) -> RecordMetadata:
+        from raftkafka.tasks.reports import Report
+
         due_ms = self._now_ms if delay is None and at is None else due_ms_of(delay, at, self._now_ms)
         offset = next(self._offsets)
-        heappush(self._waiting, (due_ms, offset, ShareRecord(topic, 0, offset, due_ms, None, value, headers, 1)))
+        record = ShareRecord(topic, 0, offset, due_ms, None, value, headers, 1)
+        heappush(self._waiting, (due_ms, offset, record))
+        call, state = call_in(value), JobState.RETRYING if headers else JobState.WAITING
+        self._reports[topic, call.id] = Report(call, topic, state, record.attempt - 1, due_ms)
         return RecordMetadata(topic, 0, offset, self._now_ms)
+
+    def _store(self, topic: str, job_id: str, result: bytes) -> None:
+        from raftkafka.client.jobs.results import result_in
+
+        self._update((topic, job_id), result=result_in(result, self._now_ms))
+
+    def _report(self, topic: str, job_id: str) -> Report | None:
+        report = self._reports.get((topic, job_id))
+        if report is not None and report.state is JobState.WAITING and report.changed_ms > self._now_ms:
+            return report._replace(state=JobState.DELAYED)
+        return report
+
+    def _cancel(self, topic: str, job_id: str) -> Cancellation:
+        if (report := self._reports.get(key := (topic, job_id))) is None:
+            return Cancellation.UNKNOWN
+        if report.state is JobState.DONE:
+            return Cancellation.ENDED
+        if report.state is JobState.RUNNING:
+            self._unwanted.add(key)
+            return Cancellation.RUNNING
+        if report.state in UNFINISHED:
+            self._waiting[:] = [each for each in self._waiting if _key_of(each[2]) != key]
+            heapify(self._waiting)
+        self._update(key, state=JobState.CANCELLED)
+        return Cancellation.CANCELLED
+
+    def _update(self, key: tuple[str, str], **fields: Any) -> None:
+        self._reports[key] = self._reports[key]._replace(**fields)
 
     def _due(self, advance: Delay) -> Iterator[ShareRecord]:
         """The clock stops at each job, so that the delays that a job asks for count from its own time."""
@@ -123,13 +165,28 @@ class InMemoryQueue:
 
     @contextmanager
     def _retrying(self, record: ShareRecord) -> Iterator[None]:
+        key = _key_of(record)
+        self._update(key, state=JobState.RUNNING, attempts=record.attempt)
         try:
-            yield
-        except (RetryLater, ExceptionGroup) as error:
-            if not isinstance(retry := verdict_in(error), RetryLater):
-                raise
-            check_attempts(record, retry)
-            self._add(record.topic, record.value, retry.delay, None, headers_of_copy(record, record.topic, "tests"))
+            try:
+                yield
+                self._update(key, state=JobState.DONE)
+            except (RetryLater, ExceptionGroup) as error:
+                if not isinstance(retry := verdict_in(error), RetryLater):
+                    raise
+                check_attempts(record, retry)
+                self._add(record.topic, record.value, retry.delay, None, headers_of_copy(record, record.topic, "tests"))
+                if key in self._unwanted:
+                    self._cancel(*key)
+        except Exception as error:
+            failure = failure_of(verdict_in(error))
+            text = f"{failure.type}: {failure.text}" if failure.text else failure.type
+            self._update(key, state=JobState.DEAD, error_type=failure.type, error=text)
+            raise
+
+
+def _key_of(record: ShareRecord) -> tuple[str, str]:
+    return record.topic, call_in(record.value).id
 
 
 async def _in_own_thread(record: ShareRecord, timeout_s: float | None) -> None:

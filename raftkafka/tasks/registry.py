@@ -8,19 +8,21 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Collection, Iterator
-from datetime import UTC, datetime
 from itertools import chain
 from typing import Final
 
+from raftkafka.client.jobs.calls import Call, topic_of
+from raftkafka.client.jobs.ids import tick_id
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.tasks.application import application_of, import_name
-from raftkafka.tasks.calls import Call, topic_of
 from raftkafka.tasks.cron import Cron
 from raftkafka.tasks.limits import Limits
 
 
 class Entry:
     """One definition of a task. `module` names its application, and `run` replaces the plain call of its `function`.
+
+    `run` gets the job, and the topic of the queue that it was in.
 
     Raises:
         TypeError, ValueError: the queue's name does not fit a topic.
@@ -33,7 +35,7 @@ class Entry:
         *,
         queue: str,
         module: str,
-        run: Callable[[Call], object] | None = None,
+        run: Callable[[Call, str], object] | None = None,
         limits: Limits | None = None,
         cron: Cron | None = None,
     ) -> None:
@@ -41,9 +43,10 @@ class Entry:
         self.function = function
         self.queue = queue
         self.topic = topic_of(queue)
-        self.run = run or (lambda call: function(*call.args, **call.kwargs))
+        self.run = run or (lambda call, _: function(*call.args, **call.kwargs))
         self.limits = limits or Limits()
         self.cron = cron
+        self.stores_results = False
         self.is_named = True
         """Whether the name means this function in every process."""
         self.is_replaced = False
@@ -62,9 +65,7 @@ class Entry:
 
     def call_at(self, tick: int) -> Call:
         """The job for a tick of `cron`, in seconds since the epoch."""
-        return Call(
-            f"{self.name}@{datetime.fromtimestamp(tick, UTC):%Y-%m-%dT%H:%M:%SZ}", self.name, (), {}, self.application
-        )
+        return Call(tick_id(self.name, tick), self.name, (), {}, self.application)
 
     def check_name(self, *, stays_here: bool) -> None:
         """Raises ValueError if a job might run another function. That of a test `stays_here`, in this process."""

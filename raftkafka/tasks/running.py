@@ -14,16 +14,19 @@ from inspect import isawaitable, iscoroutinefunction, unwrap
 from random import SystemRandom
 from traceback import walk_tb
 from types import TracebackType
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
+from raftkafka.client.jobs.calls import Call, call_in
 from raftkafka.client.retry_later import RetryLater, verdict_in
 from raftkafka.client.share.errors import RejectRecord
 from raftkafka.client.share.failure_log import shortened
 from raftkafka.client.share.verdicts import failure_of
 from raftkafka.client.types import ShareRecord
 from raftkafka.model.topics import NAME_MAX_CHARS
-from raftkafka.tasks.calls import call_in
 from raftkafka.tasks.registry import REGISTRY, Entry
+
+if TYPE_CHECKING:
+    from raftkafka.tasks.gate import Gate
 
 _log = logging.getLogger("raftkafka.tasks")
 _random = SystemRandom()
@@ -57,24 +60,29 @@ Isolate = Callable[[ShareRecord, float | None], Awaitable[None]]
 """Calls `run_job` with the record where it can be ended, and ends it after this many seconds."""
 
 
-def run_job(record: ShareRecord, isolate: Isolate | None = None) -> object:
+def run_job(record: ShareRecord, isolate: Isolate | None = None, gate: Gate | None = None) -> object:
     """The handler of a worker for tasks. It runs in a thread, and returns the work of an async task to the event loop.
 
     A thread cannot be ended, so a plain task with a timeout is passed to `isolate`.
     """
-    attempt = _Attempt(record)
+    call = call_in(record.value)
+    if not (gate is None or gate.is_open(record.topic, call.id) or gate.admits_in_thread(record, call.id)):
+        return None
+    attempt = _Attempt(record, call)
     entry, timeout_s = attempt.entry, attempt.entry.limits.timeout_s
     if timeout_s is not None and isolate is not None and not iscoroutinefunction(entry.function):
         return attempt.finish(isolate(record, timeout_s), None)
     with attempt:
-        result = entry.run(attempt.call)
+        result = entry.run(attempt.call, record.topic)
     return attempt.finish(result, timeout_s) if isawaitable(result) else result
 
 
-async def run_isolated(record: ShareRecord, isolate: Isolate) -> None:
+async def run_isolated(record: ShareRecord, isolate: Isolate, gate: Gate) -> None:
     """The handler of a worker that passes all jobs to `isolate`."""
-    attempt = _Attempt(record)
-    await attempt.finish(isolate(record, attempt.entry.limits.timeout_s), None)
+    call = call_in(record.value)
+    if gate.is_open(record.topic, call.id) or await gate.admits(record, call.id):
+        attempt = _Attempt(record, call)
+        await attempt.finish(isolate(record, attempt.entry.limits.timeout_s), None)
 
 
 @asynccontextmanager
@@ -98,13 +106,12 @@ class _Attempt:
     """Within its block, the job is the current one, and its failure follows the task's limits.
 
     Raises:
-        RejectRecord: the record is no job.
         RetryLater: the job is for another worker.
     """
 
-    def __init__(self, record: ShareRecord) -> None:
+    def __init__(self, record: ShareRecord, call: Call) -> None:
         self._record = record
-        self.call = call = call_in(record.value)
+        self.call = call
         if (entry := REGISTRY.find(call.task)) is None:
             raise self._for_another_worker(f"has not imported a task named {call.task[:NAME_MAX_CHARS]!r}")
         if call.application not in (None, entry.application):

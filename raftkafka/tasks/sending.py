@@ -8,42 +8,29 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from datetime import datetime
 from functools import partial
 from typing import Any, Final, NamedTuple
-from uuid import uuid4
 from weakref import WeakKeyDictionary
 
+from raftkafka.client.jobs.calls import DEFAULT_GROUP, Call, topic_of
+from raftkafka.client.jobs.ids import new_id
 from raftkafka.client.producer.blocking import BlockingProducer
 from raftkafka.client.producer.due_times import Delay
 from raftkafka.client.producer.receipt import Receipt
 from raftkafka.client.types import RecordMetadata
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.tasks.calls import DEFAULT_GROUP, Call, topic_of
 from raftkafka.tasks.connection import client_settings, shared_producer
+from raftkafka.tasks.diversions import DIVERSIONS
+from raftkafka.tasks.job import Enqueued
 
 ENQUEUE_TIMEOUT_S: Final = 15.0
 """It outlasts a failover, and ends before a web server gives its request up."""
 OPEN_FOR_S: Final = 600.0
 """A queue is opened again after this time: if it was deleted, a send has created it with the default retention."""
 FLIGHT_BYTES: Final = 1 << 20
-
-Diversion = Callable[[str, bytes, Delay | None, datetime | None], RecordMetadata]
-"""Takes the topic, the value, `delay` and `at` of a job in place of the cluster."""
-
-DIVERSIONS: Final[list[Diversion]] = []
-"""The last one is in force. It is no context variable, because a test's web client may enqueue in another thread."""
-
-
-class Enqueued(NamedTuple):
-    """A stored job, and the place of its record. A delayed job is in a schedule, where it can be cancelled."""
-
-    id: str
-    topic: str
-    partition: int
-    offset: int
 
 
 class _Opening(NamedTuple):
@@ -58,7 +45,8 @@ _openings: Final[WeakKeyDictionary[BlockingProducer, dict[tuple[str, str, float]
 
 
 def new_call(task: str, args: Sequence[Any], kwargs: Mapping[str, Any], application: str) -> Call:
-    return Call(str(uuid4()), task, args, kwargs, application, time.time_ns() // 1_000_000)
+    now_ms = time.time_ns() // 1_000_000
+    return Call(new_id(now_ms, os.urandom(10)), task, args, kwargs, application, now_ms)
 
 
 class Sending:
@@ -104,7 +92,7 @@ class Sending:
     def _futures(self) -> Iterator[Future[Any]]:
         """The caller waits for each before it takes the next."""
         if DIVERSIONS:
-            stored = [DIVERSIONS[-1](self._topic, each, self._delay, self._at) for each in self._values]
+            stored = [DIVERSIONS[-1]._add(self._topic, each, self._delay, self._at) for each in self._values]
         else:
             producer, stored = shared_producer(), []
             if self._calls:
@@ -119,17 +107,18 @@ class Sending:
             for call, each in zip(self._calls, stored, strict=True)
         ]
 
-    def _send(self, producer: BlockingProducer, value: bytes) -> Future[RecordMetadata]:
+    def _send(self, producer: BlockingProducer, index: int) -> Future[RecordMetadata]:
         """The public `send` has no timeout, neither for a full buffer nor in a process of a pool."""
-        return producer._send(self._topic, None, (None, value, None, (), self._delay, self._at), self._timeout_s)
+        given = (None, self._values[index], self._calls[index].enqueued_ms, (), self._delay, self._at)
+        return producer._send(self._topic, None, given, self._timeout_s)
 
-    def _flights(self) -> Iterator[list[bytes]]:
+    def _flights(self) -> Iterator[range]:
         """A send that finds the producer's buffer full would block, also on an event loop and beyond the timeout."""
         start = size = 0
         for end, value in enumerate(self._values, 1):
             size += len(value)
             if size >= FLIGHT_BYTES or end == len(self._values):
-                yield self._values[start:end]
+                yield range(start, end)
                 start, size = end, 0
 
     def _timed_out(self, future: Future[Any]) -> ApiError:

@@ -25,6 +25,7 @@ from raftkafka.client.producer.producer import Producer
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.queues import CRON_PREFIX
 from raftkafka.tasks.cron import Cron
 from raftkafka.tasks.registry import Entry
 
@@ -50,7 +51,7 @@ class _Reached(NamedTuple):
 
 def state_topic(queue: str) -> str:
     """It has a `_Reached` for each task's name. The transactional id has the same name."""
-    return f"tasks-cron.{queue}"
+    return CRON_PREFIX + queue
 
 
 class Ticker:

@@ -15,7 +15,7 @@ from raftkafka.cli.units import accept_units
 GROUPS: Final = {
     "Get started": ("up", "demo", "profile"),
     "Topics and records": ("topic", "produce", "consume", "schema", "schedule", "transaction", "capture"),
-    "Consumers and queues": ("group", "worker"),
+    "Consumers and queues": ("group", "worker", "jobs"),
     "Configs and access": ("config", "user", "acl", "export", "apply"),
     "Install and run nodes": ("deploy", "broker", "certs", "lint", "pod"),
     "Operate a cluster": ("cluster", "why", "reassign", "link", "bench"),

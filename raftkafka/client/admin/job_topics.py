@@ -19,7 +19,9 @@ from raftkafka.model.queues import GROUPS_CONFIG, group_item, groups_of
 from raftkafka.model.retry_topics import retry_topic
 
 if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
     from raftkafka.client.admin.admin_calls import AdminCalls
+    from raftkafka.model.api.cluster import TopicMetadata
 
 COPY_MAX_BYTES: Final = 64 << 20
 """The size limit in retry and dead-letter topics. A copy has more headers than its record, and is not compressed."""
@@ -136,13 +138,10 @@ async def own_configs(admin: AdminCalls, resource: ConfigResource) -> dict[str, 
 
 async def provide_retry_topic(admin: AdminCalls, group: str, source: str) -> JobTopic:
     """Create the group's retry topic for `source` if it is missing, as durable as that topic. Raises ApiError."""
-    name, configs, replicas = retry_topic(group, source), dict(ROOM_FOR_COPIES), -1
+    name = retry_topic(group, source)
     known = {each.name: each for each in await admin.known_topics([source, name])}
-    if source in known:
-        replicas = min([len(each.replica_nodes) for each in known[source].partitions])
-        if least := (await admin.describe_topic_config(_MIN_ISR, [source])).get(source):
-            configs[_MIN_ISR] = least
-    topic = JobTopic(admin, name, group, configs)
+    replicas, durability = await _durability(admin, known.get(source))
+    topic = JobTopic(admin, name, group, {**ROOM_FOR_COPIES, **durability})
     if name in known:
         with suppress(ApiError):  # few users may change it, and its creator has done what was possible
             await topic.keep(await topic.own_configs())
@@ -157,3 +156,24 @@ async def provide_retry_topic(admin: AdminCalls, group: str, source: str) -> Job
             error.code, f"{text}. Allow this user to write it, and if it is missing: {topic.creation}"
         ) from None
     return topic
+
+
+async def provide_companion(admin: Admin, name: str, source: str, configs: Mapping[str, str]) -> None:
+    """Create a topic with one partition if it is missing, as durable as the topic `source`. Raises ApiError."""
+    known = {each.name: each for each in await admin.known_topics([source, name])}
+    if name in known:
+        return
+    replicas, durability = await _durability(admin, known.get(source))
+    try:
+        await admin.create_topic(name, num_partitions=1, replication_factor=replicas, configs={**configs, **durability})
+    except ApiError as error:
+        if error.code is not ErrorCode.TOPIC_ALREADY_EXISTS:
+            raise
+
+
+async def _durability(admin: AdminCalls, topic: TopicMetadata | None) -> tuple[int, dict[str, str]]:
+    """The replication factor and the configs of a topic that is as durable as this one."""
+    if topic is None:
+        return -1, {}
+    least = (await admin.describe_topic_config(_MIN_ISR, [topic.name])).get(topic.name)
+    return min([len(each.replica_nodes) for each in topic.partitions]), {_MIN_ISR: least} if least else {}

@@ -85,18 +85,20 @@ class Sending(NamedTuple):
 
 
 class Redrive:
-    """One run. Without `sending`, it is a dry run."""
+    """One run. Without `sending`, it is a dry run. `unsettled` leaves out the letters that `rk jobs` has dealt with."""
 
     def __init__(
         self,
         *,
         waiting: WaitingLetters,
+        unsettled: Callable[[list[DeadLetter]], Awaitable[list[DeadLetter]]],
         records: FailedRecords,
         targets: Targets,
         sending: Sending | None,
         on_skipped: Callable[[SkippedLetter], None] | None,
     ) -> None:
         self._waiting = waiting
+        self._unsettled = unsettled
         self._records = records
         self._targets = targets
         self._sending = sending
@@ -150,7 +152,7 @@ class Redrive:
         """A flight has one topic, so that no record is written after one that the caller has no right to write."""
         flight: list[Outgoing] = []
         size = 0
-        for letter in page.letters:
+        for letter in await self._unsettled(page.letters):
             origin = origin_in(self._waiting.group_id, letter)
             if flight and (size >= FLIGHT_BYTES or origin is None or origin.topic != flight[0].origin.topic):
                 await self._fly(flight, {page.partition: letter.offset})

@@ -15,6 +15,7 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.types import TopicPartition
 
 if TYPE_CHECKING:
+    from raftkafka.client.admin.admin import Admin
     from raftkafka.client.admin.admin_calls import AdminCalls
     from raftkafka.client.admin.dead_letters import DeadLetter
     from raftkafka.client.admin.group_descriptions import GroupDescription
@@ -22,7 +23,9 @@ if TYPE_CHECKING:
     from raftkafka.client.admin.redrive import Redriven, SkippedLetter
     from raftkafka.client.admin.share_groups import ShareGroups, ShareOffset
     from raftkafka.client.admin.waiting_letters import WaitingLetters
+    from raftkafka.client.jobs.settled import SettledLetters
     from raftkafka.client.portions import Portions
+    from raftkafka.client.producer.producer import Producer
     from raftkafka.model.api.share_state import DescribedSharePartition
 
 
@@ -111,9 +114,10 @@ class ShareAdministration:
         from contextlib import aclosing
 
         letters: list[DeadLetter] = []
+        settled = self._settled_letters(group_id, must_know=False)
         async with aclosing((await self._waiting_letters(group_id, topic, None)).pages(scan_limit)) as pages:
             async for page in pages:
-                letters += page.letters
+                letters += await settled.others(page.letters)
                 if len(letters) >= limit:
                     break
         return letters[:limit]
@@ -144,32 +148,20 @@ class ShareAdministration:
                 the group do not belong together. INVALID_REQUEST if its members do not subscribe to a retry topic.
         """
         from raftkafka.client.admin.dead_letters import LogReader
-        from raftkafka.client.admin.job_topics import COPY_MAX_BYTES
         from raftkafka.client.admin.redrive import Redrive, Sending
         from raftkafka.client.admin.redrive_records import FailedRecords
         from raftkafka.client.admin.redrive_targets import Targets
         from raftkafka.client.admin.redrive_turns import Turns
-        from raftkafka.client.producer.producer import Producer
 
         waiting = await self._waiting_letters(group_id, topic, until)
         if topic:
             await waiting.check_names()
-        timeout_ms = round(self._timeout_s * 1000)
-        producer = Producer(
-            [f"[{each.host}]:{each.port}" for each in self._bootstrap],
-            max_request_size=COPY_MAX_BYTES,
-            buffer_memory=2 * COPY_MAX_BYTES,
-            delivery_timeout_ms=timeout_ms,
-            request_timeout_ms=timeout_ms // 2 + 1,
-            max_block_ms=timeout_ms,
-            allow_auto_create_topics=False,
-            busy_poll_us=0,
-            connect=self._connect,
-        )
+        producer = self._producer_of_copies()
         admin, reader = cast("AdminCalls", self), LogReader(self._router, self._timeout_s, portions=self._portions)
         turns = Turns(group_id, waiting.topic, router=self._router, random=self._random, timeout_s=self._timeout_s)
         redrive = Redrive(
             waiting=waiting,
+            unsettled=self._settled_letters(group_id, must_know=True).others,
             records=FailedRecords(admin, reader, group_id),
             targets=Targets(admin, group_id),
             sending=None if dry_run else Sending(producer, turns),
@@ -181,6 +173,29 @@ class ShareAdministration:
             return await redrive.run(scan_limit)
         finally:
             await producer.stop(flush=False)
+
+    def _producer_of_copies(self) -> Producer:
+        """It has this client's connection and timeout, and is not started."""
+        from raftkafka.client.admin.job_topics import COPY_MAX_BYTES
+        from raftkafka.client.producer.producer import Producer
+
+        timeout_ms = round(self._timeout_s * 1000)
+        return Producer(
+            [f"[{each.host}]:{each.port}" for each in self._bootstrap],
+            max_request_size=COPY_MAX_BYTES,
+            buffer_memory=2 * COPY_MAX_BYTES,
+            delivery_timeout_ms=timeout_ms,
+            request_timeout_ms=timeout_ms // 2 + 1,
+            max_block_ms=timeout_ms,
+            allow_auto_create_topics=False,
+            busy_poll_us=0,
+            connect=self._connect,
+        )
+
+    def _settled_letters(self, group_id: str, *, must_know: bool) -> SettledLetters:
+        from raftkafka.client.jobs.settled import SettledLetters
+
+        return SettledLetters(cast("Admin", self), group_id, must_know=must_know)
 
     async def _waiting_letters(
         self, group_id: str, topic: str | None, until: Mapping[int, int] | None, *, needs_all_headers: bool = True

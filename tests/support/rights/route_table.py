@@ -52,6 +52,7 @@ def set_scene(node):
         _begin_transaction(node, name, "ledger")
     _add_dead_letter(node)
     _add_schedule(node)
+    _add_jobs(node)
     _add_schema(node)
     node.settle(0.2)
 
@@ -85,6 +86,18 @@ def _add_schedule(node):
     node.commit(CreateTopic(name="later", topic_id=id_of("later"), partitions=((1,),), configs=own))
     node.settle(0.2)
     _write(node, "later", encode_records([(None, b"remind", 1, [(DUE_HEADER, b"%d" % DUE_MAX_MS)])] * 2))
+
+
+def _add_jobs(node):
+    """The job `done` has ended, so a search for it reads every log. The job `waits` follows it."""
+    node.create(*JOB_TOPICS)
+    for name in ("done", "waits"):
+        job = {"id": name, "task": "shop.mail", "args": ["secret"], "kwargs": {}}
+        _write(node, "tasks.mail", encode_records([(None, json.dumps(job).encode(), 1, [])]))
+    _write(node, "tasks-results.mail", encode_records([(b"job done", b'{"value": "receipt"}', 1, [])]))
+    row = share_groups.NewStartOffset(partition=0, start_offset=1)
+    starts = share_groups.NewStartOffsetsTopic(topic_name="tasks.mail", partitions=(row,))
+    node.prepare(share_groups.AlterShareGroupOffsets(group_id="tasks", topics=(starts,)))
 
 
 def _add_schema(node):
@@ -149,6 +162,19 @@ RESET = {"topic": "orders", "to": {"offset": 0}}
 MOVE = {"assignments": [{"topic": "moving", "partition": 0, "replicas": [1, 2]}]}
 MOVING = {"DESCRIBE TOPIC moving": 404}
 DRAIN = {"action": "drain", "brokers": [NO_SUCH_NODE]}
+JOB_TOPICS = ("tasks.mail", "tasks-marks.mail", "tasks-results.mail")
+JOBS = {
+    "DESCRIBE TOPIC tasks.mail": 404,
+    "READ TOPIC tasks.mail": 403,
+    "READ TOPIC tasks-marks.mail": 403,
+    "DESCRIBE TOPIC __schedule.tasks.mail": 403,
+    "DESCRIBE GROUP tasks": 403,
+}
+ENDED_JOBS = JOBS | {
+    "DESCRIBE TOPIC __retry.tasks.tasks.mail": 403,
+    "DESCRIBE TOPIC __schedule.__retry.tasks.tasks.mail": 403,
+    "DESCRIBE_CONFIGS GROUP tasks": 403,
+}
 LETTERS = {
     "DESCRIBE GROUP workers": 403,
     "DESCRIBE_CONFIGS GROUP workers": 403,
@@ -274,6 +300,16 @@ CALLS = {
             {"DESCRIBE TOPIC later": 404, "DELETE TOPIC later": 403},
             {},
         )
+    ],
+    # Jobs
+    "GET /jobs": [Call("/jobs?queue=mail", ENDED_JOBS)],
+    "GET /jobs/job": [
+        Call("/jobs/job?queue=mail&id=waits", JOBS),
+        Call("/jobs/job?queue=mail&id=done", ENDED_JOBS | {"READ TOPIC tasks-results.mail": "receipt"}),
+    ],
+    "POST /jobs/retry": [Call("/jobs/retry", JOBS, {"queue": "mail", "id": "waits"}, 400)],  # it is not dead
+    "POST /jobs/cancel": [
+        Call("/jobs/cancel", JOBS | {"WRITE TOPIC tasks-marks.mail": 403}, {"queue": "mail", "id": "waits"})
     ],
     # Schemas
     "GET /topics/{topic}/schemas": [Call("/topics/orders/schemas", SEES | {f"READ {SUBJECT}": '"format"'})],

@@ -17,8 +17,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.client import ApiError, ShareRecord
+from raftkafka.client.jobs.calls import Call, call_in
 from raftkafka.tasks import InMemoryQueue, RejectRecord, RetryLater, WaitingJob, current_job, in_memory, task
-from raftkafka.tasks.calls import Call, call_in
 from raftkafka.tasks.running import run_job
 from tests.support.example_counts import examples
 

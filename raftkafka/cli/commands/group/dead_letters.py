@@ -46,8 +46,8 @@ def dead_letters(name: str, topic: str | None, limit: int, bootstrap_server: str
 
 def _job(letter: DeadLetter) -> str | None:
     """The id and the task, if the letter is that of a task's job."""
+    from raftkafka.client.jobs.calls import call_in
     from raftkafka.client.share.errors import RejectRecord
-    from raftkafka.tasks.calls import call_in
 
     try:
         return str(call_in(letter.value)).removeprefix("job ")

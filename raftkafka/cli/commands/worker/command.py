@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import os
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -108,14 +111,17 @@ def worker(
     from raftkafka.cli.command_config import client_options
     from raftkafka.cli.commands.worker.function import load
     from raftkafka.cli.commands.worker.pool import Pool
-    from raftkafka.cli.commands.worker.preparation import prepare
+    from raftkafka.cli.commands.worker.preparation import prepare, prepare_jobs
     from raftkafka.cli.commands.worker.retry_options import configs_of
     from raftkafka.cli.commands.worker.shift import Shift
     from raftkafka.cli.commands.worker.work import work
+    from raftkafka.client.jobs.calls import DEFAULT_GROUP
+    from raftkafka.client.jobs.marks import READER_RACK
     from raftkafka.client.share.consumer import ShareConsumer
+    from raftkafka.model.queues import QUEUE_PREFIX
     from raftkafka.model.topics import why_illegal
-    from raftkafka.tasks.calls import DEFAULT_GROUP
     from raftkafka.tasks.connection import use_in_worker
+    from raftkafka.tasks.gate import Gate
     from raftkafka.tasks.registry import REGISTRY
     from raftkafka.tasks.running import run_job
 
@@ -151,11 +157,25 @@ def worker(
         text = f"a task has a timeout of {timeout_s:g} s, but its jobs would be overdue after {max_hold_ms / 1000:g} s"
         raise click.BadParameter(text, param_hint="--max-hold-ms")
 
-    async def prepare_group() -> None:
+    pool = Pool(function, max_growth_bytes)
+
+    @asynccontextmanager
+    async def prepared() -> AsyncIterator[Callable[[], Awaitable[None]]]:
         async with admin_of(bootstrap_server, timeout_ms) as admin:
             await prepare(admin, group, topics, queues, configs_of(attempts, backoff_ms))
+            producer = admin._producer_of_copies()
+            try:
+                gate = Gate(admin, producer, group)
+                if queues and await prepare_jobs(
+                    admin, gate, [each for each in topics if each.startswith(QUEUE_PREFIX)]
+                ):
+                    consumer._settings = replace(consumer._settings, client_rack=READER_RACK)  # it has not started yet
+                in_processes = processes is not None
+                yield partial(
+                    work, consumer, handler, topics, pool, processes or concurrency, gate, in_processes=in_processes
+                )
+            finally:
+                await producer.stop(flush=False)
 
-    pool = Pool(function, max_growth_bytes)
-    run = partial(work, consumer, handler, topics, pool, processes or concurrency, in_processes=processes is not None)
     ready = f"{function} takes the jobs of {', '.join(topics)} in group {group}"
-    return Shift(consumer, topics, ready=ready).run(prepare_group, run)
+    return Shift(consumer, topics, ready=ready).run(prepared())

@@ -8,13 +8,16 @@ from contextlib import contextmanager, suppress
 from raftkafka.cli.commands.worker import retry_options
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.job_topics import is_refusal
+from raftkafka.client.jobs.calls import DEFAULT_GROUP
+from raftkafka.client.jobs.results import provide_results
 from raftkafka.client.share.group_setup import GroupSetup
 from raftkafka.model.api.configs import AlterableConfig, AlterOperation
 from raftkafka.model.errors import ApiError, ConfigurationError
-from raftkafka.model.queues import GROUPS_CONFIG, groups_of
+from raftkafka.model.queues import GROUPS_CONFIG, groups_of, marks_topic, results_topic
 from raftkafka.tasks.application import VARIABLE
-from raftkafka.tasks.calls import DEFAULT_GROUP
+from raftkafka.tasks.gate import Gate
 from raftkafka.tasks.queues import Queue, check_known
+from raftkafka.tasks.registry import REGISTRY
 from raftkafka.terminal.output import say, sentence
 
 
@@ -39,6 +42,21 @@ async def prepare(
     setup = GroupSetup(admin, group, note=say, warn=say)
     if await setup.configure(given):
         await setup.start_at_earliest(topics)
+
+
+async def prepare_jobs(admin: Admin, gate: Gate, topics: Sequence[str]) -> bool:
+    """Provide the marks and the results of these queues. Returns whether the worker will heed all cancellations."""
+    watched = 0
+    for topic in topics:
+        remedy = f"Allow this user to create, read and write {marks_topic(topic)}, and restart the worker"
+        with _unless_refused(f"the waiting jobs of {topic} cannot be cancelled", remedy):
+            await gate.watch(topic)
+            watched += 1
+        if any(each.stores_results for each in REGISTRY if each.topic == topic):
+            remedy = "Allow this user to create and write it"
+            with _unless_refused(f"cannot create the topic {results_topic(topic)}", remedy):
+                await provide_results(admin, topic)
+    return watched == len(topics)
 
 
 def _only(applications: Collection[str], topic: str) -> str:

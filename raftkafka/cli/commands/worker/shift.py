@@ -13,7 +13,7 @@ import sys
 import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
-from contextlib import suppress
+from contextlib import AbstractAsyncContextManager, suppress
 from typing import Final
 
 import uvloop
@@ -29,7 +29,8 @@ _ECHO_S: Final = 0.1
 """Programs such as `timeout` signal their child and then its process group. That counts as one signal."""
 _SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 
-_Step = Callable[[], Awaitable[None]]
+_Prepared = AbstractAsyncContextManager[Callable[[], Awaitable[None]]]
+"""Its start prepares the worker, and gives the work."""
 
 
 class Shift:
@@ -47,13 +48,13 @@ class Shift:
         self._job_code = 0
         """It is not 0 once a job has called `sys.exit`."""
 
-    def run(self, prepare: _Step, work: _Step) -> int:
+    def run(self, prepared: _Prepared) -> int:
         """Returns the exit code."""
         set_up_logging()
         before = {each: signal.getsignal(each) for each in _SIGNALS}
         try:
             with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
-                self._run_to_end(runner.get_loop(), self._main(prepare, work))
+                self._run_to_end(runner.get_loop(), self._main(prepared))
         finally:
             if not self._is_working:  # otherwise a late signal must not change the exit code of a drained worker
                 for each, handler in before.items():
@@ -78,18 +79,18 @@ class Shift:
             say(f"a job has called sys.exit({end.code!r})")
             self._job_code = end.code if isinstance(end.code, int) and 0 < end.code < 256 else FAILED
 
-    async def _main(self, prepare: _Step, work: _Step) -> None:
+    async def _main(self, prepared: _Prepared) -> None:
         self._loop, self._task = asyncio.get_running_loop(), asyncio.current_task()
         for each in _SIGNALS:
             # Not the loop's handlers: a job that blocks the loop would keep the second signal from having an effect.
             signal.signal(each, self._signalled)
         try:
-            await prepare()
-            self._is_working = True
-            async with self._consumer:
-                self._consumer.subscribe(self._topics)
-                say(self._ready)
-                await work()
+            async with prepared as work:
+                self._is_working = True
+                async with self._consumer:
+                    self._consumer.subscribe(self._topics)
+                    say(self._ready)
+                    await work()
             self._code = self._job_code
         except asyncio.CancelledError:
             self._code = INTERRUPTED if self._is_working else 0

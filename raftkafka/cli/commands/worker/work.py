@@ -11,6 +11,7 @@ from raftkafka.client.share.consumer import ShareConsumer
 from raftkafka.client.share.verdicts import Handler
 from raftkafka.tasks.connection import client_settings
 from raftkafka.tasks.cron import Cron
+from raftkafka.tasks.gate import Gate
 from raftkafka.tasks.registry import REGISTRY, Entry
 from raftkafka.tasks.running import describe_job, run_isolated, run_job
 
@@ -21,6 +22,7 @@ async def work(
     topics: Sequence[str],
     pool: Pool,
     concurrency: int,
+    gate: Gate,
     *,
     in_processes: bool,
 ) -> None:
@@ -29,17 +31,17 @@ async def work(
     if not are_tasks:
         handler = pool.run if in_processes else handler
     elif in_processes:
-        handler = partial(run_isolated, isolate=pool.run)
+        handler = partial(run_isolated, isolate=pool.run, gate=gate)
     else:
-        handler = partial(run_job, isolate=pool.run)
+        handler = partial(run_job, isolate=pool.run, gate=gate)
     queues = filter(None, map(REGISTRY.periodic, topics)) if are_tasks else ()
-    tickers = [asyncio.create_task(_tick(each)) for each in queues]
+    chores = [asyncio.create_task(each) for each in (*map(_tick, queues), gate.keep_sweeping())]
     try:
         await consumer.run(handler, concurrency=concurrency, describe=describe_job if are_tasks else None)
     finally:
-        for each in tickers:
+        for each in chores:
             each.cancel()
-        await asyncio.gather(pool.close(), *tickers, return_exceptions=True)
+        await asyncio.gather(pool.close(), *chores, return_exceptions=True)
 
 
 async def _tick(periodic: Mapping[Entry, Cron]) -> None:

@@ -19,6 +19,7 @@ const ROUTES = [
   ["/map", () => import("./pages/map.js"), "map"],
   ["/groups", () => import("./pages/groups.js"), "groups"],
   ["/groups/:group", () => import("./pages/group.js"), "groups"],
+  ["/jobs", () => import("./pages/jobs.js"), "jobs"],
   ["/transactions", () => import("./pages/transactions.js"), "transactions"],
   ["/links", () => import("./pages/links.js"), "links"],
   ["/links/:link", () => import("./pages/link.js"), "links"],

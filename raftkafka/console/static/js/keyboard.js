@@ -12,6 +12,7 @@ const PLACES = {
   t: ["/topics", "nav.topics"],
   p: ["/map", "nav.map"],
   c: ["/groups", "nav.groups"],
+  j: ["/jobs", "nav.jobs"],
   x: ["/transactions", "nav.transactions"],
   k: ["/links", "nav.links"],
   d: ["/upkeep", "nav.upkeep"],

@@ -10,7 +10,7 @@ import { say, sayProblem } from "./components/notice.js";
 import { showKeys } from "./keyboard.js";
 
 const NAV = [
-  ["nav.look", [["overview", "/"], ["brokers", "/brokers"], ["topics", "/topics"], ["map", "/map"], ["groups", "/groups"], ["transactions", "/transactions"], ["links", "/links"]]],
+  ["nav.look", [["overview", "/"], ["brokers", "/brokers"], ["topics", "/topics"], ["map", "/map"], ["groups", "/groups"], ["jobs", "/jobs"], ["transactions", "/transactions"], ["links", "/links"]]],
   ["nav.records", [["messages", "/messages"], ["schemas", "/schemas"]]],
   ["nav.move", [["upkeep", "/upkeep"], ["reassign", "/reassign"], ["election", "/election"]]],
   ["nav.operations", [["timeline", "/timeline"], ["backup", "/backup"], ["runbooks", "/runbooks"]]],

@@ -15,6 +15,7 @@ from raftkafka.model.api.configs import AlterableConfig, AlterOperation, Resourc
 from raftkafka.model.api.partitions import NewPartitions
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.escaping import shell_command
+from raftkafka.model.queues import queue_topic_of
 from raftkafka.model.schedules import TARGET_CONFIG, owner_of, target_of
 from raftkafka.model.topics import SCHEMAS_TOPIC
 from raftkafka.operations.cluster_file.contents import Group, Topic
@@ -50,7 +51,10 @@ def plan_topics(plan: Plan, wanted: Mapping[str, Topic], state: State, brokers: 
             plan.add_conflict(topic.line, text)
         else:
             plan.changes += changes
-    for name in sorted(plan.unlisted("topics", existing, wanted)):
+    unlisted = set(plan.unlisted("topics", existing, wanted))
+    for name in sorted(unlisted):
+        if (queue := queue_topic_of(name)) is not None and queue not in unlisted:
+            continue  # Without its marks, a queue would run its cancelled jobs.
         if name != owner_of(name) and owner_of(name) in wanted:
             continue  # The first delayed record creates a topic's schedule, so a file need not list it.
         if is_made_by_workers(name):

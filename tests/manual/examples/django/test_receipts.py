@@ -89,6 +89,23 @@ def test_a_task_that_keeps_failing_gets_a_dead_letter(tasks, cluster, work, tmp_
     assert [json.loads(each.value)["id"] for each in cluster.records("dlq.tasks")] == [result.id]
 
 
+def test_get_result_has_the_value_or_the_error(tasks, work, tmp_path):
+    added = tasks.total.using(queue_name="urgent").enqueue([1, 2])
+    written = tasks.write_receipt.enqueue(str(tmp_path / "new"), cents=1)
+    failed = tasks.discard_receipt.enqueue(str(tmp_path / "missing"))
+    later = tasks.total.using(run_after=datetime.now(UTC) + DAY).enqueue([])
+    work(1, "tasks.urgent")
+    work(2)
+    for each in (written, failed, later):
+        each.refresh()
+    assert (tasks.total.get_result(added.id).return_value, written.return_value) == (3, None)
+    assert (failed.status, failed.errors[0].exception_class) == ("FAILED", FileNotFoundError)
+    assert later.status == "READY"
+    with pytest.raises(Exception, match="missing") as raised:
+        tasks.total.get_result("missing")
+    assert raised.typename == "TaskResultDoesNotExist"
+
+
 def test_a_function_that_is_no_task_is_not_called(work, tmp_path):
     job = {"id": "1", "task": "os.mkdir", "args": [str(tmp_path / "made")], "kwargs": {}}
     shared_producer().send_and_wait(TOPIC, json.dumps(job).encode())

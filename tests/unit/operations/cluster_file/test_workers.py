@@ -81,3 +81,9 @@ def test_the_other_configs_of_a_workers_group_are_deleted_with_the_option(text):
 
 def test_no_file_deletes_the_topics_of_retries():
     assert [each.text for each in planned("topics: {}").changes] == ["- topic dlq.mailer", "- topic jobs"]
+
+
+@pytest.mark.parametrize(("listed", "deleted"), [("{tasks.mail: {}}", 0), ("{}", 4)])
+def test_the_marks_results_and_ticks_of_a_queue_stay_as_long_as_the_queue(listed, deleted):
+    cluster = "topics: {tasks.mail: {}, tasks-marks.mail: {}, tasks-results.mail: {}, tasks-cron.mail: {}}"
+    assert len(planned(f"topics: {listed}", cluster=cluster).changes) == deleted

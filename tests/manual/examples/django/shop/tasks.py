@@ -14,6 +14,11 @@ def write_receipt(path, *, cents):
 
 
 @task
+def total(prices):
+    return sum(prices)
+
+
+@task
 async def discard_receipt(path):
     Path(path).unlink()
 

@@ -1,4 +1,4 @@
-"""The record of a job: a JSON object with `id`, `task`, `args` and `kwargs`, in the topic of its queue. Layer 5, pure.
+"""The record of a job: a JSON object with `id`, `task`, `args` and `kwargs`, in the topic of its queue. Layer 3, pure.
 
 Invariant: a task gets the values that were enqueued. Records outlive releases, so a reader ignores the fields that it
 does not know, and needs only these four.
@@ -10,11 +10,12 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
+from raftkafka.client.jobs.arguments import Inspection, NotJsonError, TooLargeError, with_tuples
 from raftkafka.client.share.errors import RejectRecord
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.queues import QUEUE_PREFIX
 from raftkafka.model.schedules import DUE_MAX_MS
 from raftkafka.model.topics import NAME_MAX_CHARS, why_illegal
-from raftkafka.tasks.arguments import Inspection, NotJsonError, TooLargeError, with_tuples
 
 DEFAULT_QUEUE: Final = "default"
 DEFAULT_GROUP: Final = "tasks"
@@ -24,11 +25,16 @@ JOB_MAX_BYTES: Final = (1 << 20) - 200
 _encode: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, check_circular=False).encode
 
 
+def json_bytes(value: object) -> bytes:
+    """A file's name may have surrogates. Python's decoder takes them in this form, and does not join two of them."""
+    return _encode(value).encode(errors="surrogatepass")
+
+
 def topic_of(queue: str) -> str:
     """Raises TypeError or ValueError if the queue's name does not fit a topic."""
     if not isinstance(queue, str):
         raise TypeError(f"a queue's name must be a str, not {type(queue).__name__}")
-    topic = f"tasks.{queue}"
+    topic = QUEUE_PREFIX + queue
     if (why := why_illegal(topic) if queue else "the name is empty") is not None:
         raise ValueError(f"{queue!r} cannot name a queue: {why}")
     return topic
@@ -57,8 +63,7 @@ class Call(NamedTuple):
         fields: dict[str, object] = {"task": self.task, "args": self.args, "kwargs": self.kwargs, "id": self.id}
         extras = {"application": self.application, "enqueued_ms": self.enqueued_ms, "tuples": self._tuples()}
         fields |= {name: each for name, each in extras.items() if each}
-        # A file's name may have surrogates. Python's decoder takes them in this form, and does not join two of them.
-        value = _encode(fields).encode(errors="surrogatepass")
+        value = json_bytes(fields)
         if len(value) > JOB_MAX_BYTES:
             raise self._too_large()
         return value
