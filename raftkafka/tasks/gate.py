@@ -23,7 +23,7 @@ from raftkafka.client.jobs.queue_view import QueueView
 from raftkafka.client.jobs.sweeping import sweep
 from raftkafka.client.types import ShareRecord, TopicPartition, WallClock
 from raftkafka.model.backoff import Backoff
-from raftkafka.model.errors import ApiError, RaftKafkaError
+from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -81,15 +81,20 @@ class Gate:
                 await self._read(queue)
         if (key := key_of(job_id)) not in queue.cancelled.keys:
             return True
-        mark = Mark(Kind.SKIPPED, TopicPartition(record.topic, record.partition), record.offset)
-        while True:
+        await self._note(queue, key, Mark(Kind.SKIPPED, TopicPartition(record.topic, record.partition), record.offset))
+        return False
+
+    async def _note(self, queue: _Queue, key: bytes, mark: Mark) -> None:
+        """An error would use up the attempts of the cancelled job, and give it a dead letter."""
+        for failures in count(1):
             try:
-                await queue.view.marks.write(self._producer, key, mark)
-            except ApiError as error:
-                if not is_refusal(error):
-                    continue  # a failure would use up the job's attempts, and give it a dead letter
-                _log.warning("cannot note that the cancelled job %s is skipped: %s", job_id, error)
-            return False
+                return await queue.view.marks.write(self._producer, key, mark)
+            except RaftKafkaError as error:
+                _log.warning("cannot note in %s that a job is skipped: %s", queue.view.marks.place.topic, error)
+                if isinstance(error, ApiError) and is_refusal(error):
+                    break
+                await sleep(RETRY.delay_s(failures, self._random))
+        return None
 
     async def _read(self, queue: _Queue) -> None:
         for failures in count(1):
@@ -97,7 +102,8 @@ class Gate:
             try:
                 if failures > 1:
                     await queue.view.marks.provide()
-                await queue.cancelled.catch_up()
+                if not await queue.cancelled.catch_up():  # or the node that was asked has not heard of it yet
+                    raise ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
             except RaftKafkaError as error:
                 _log.warning(
                     "the jobs of %s wait until %s can be read: %s",

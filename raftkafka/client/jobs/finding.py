@@ -84,6 +84,9 @@ class Trail:
 
     async def look(self) -> FoundJob | None:
         """None if no record of the job is left. Raises RaftKafkaError."""
+        if await self._is_removed():
+            self.job, self.unfinished = self._records[0]._replace(state=JobState.CANCELLED), []
+            return self.job
         while True:
             judged = await self._judge()
             self.unfinished = [each for each in judged if each.state in UNFINISHED]
@@ -94,6 +97,12 @@ class Trail:
             return None
         self.job = await self._concluded(judged, letters)
         return self.job
+
+    async def _is_removed(self) -> bool:
+        """From its first schedule, so that it has no further record."""
+        if not (self._records and self._records[0].is_scheduled):
+            return False
+        return any(each.kind is Kind.REMOVED for each in (await self.queue.marks.of(key_of(self.id))).values())
 
     async def _concluded(self, judged: list[FoundJob], waiting: list[FoundJob]) -> FoundJob:
         keys = [letter_key(self.queue.group, each.letter) for each in self._letters if each.letter is not None]

@@ -106,8 +106,11 @@ class MarkedKeys:
         self._kinds = kinds
         self._search: list[Search] = []
 
-    async def catch_up(self) -> None:
-        """After an error it reads from the start, because the topic may be a new one. Raises RaftKafkaError."""
+    async def catch_up(self) -> bool:
+        """Returns False if the topic seems to be missing. Raises RaftKafkaError.
+
+        After an error it reads from the start, because the topic may be a new one.
+        """
         search, self._search = self._search, []
         keys = self.keys if search else set()
         search = search or await self._marks.search()
@@ -117,3 +120,4 @@ class MarkedKeys:
             else:
                 keys.discard(record.key or b"")
         self.keys, self._search = keys, search
+        return bool(search)

@@ -22,7 +22,7 @@ from raftkafka.model.schedules import DUE_MAX_MS
 from raftkafka.tasks import Cancellation, Job, JobFailedError, JobState, shared_producer
 from raftkafka.tasks.registry import REGISTRY
 from raftkafka.testing import BlockingCluster
-from tests.integration.share_groups.test_task_worker import TOPIC, worker
+from tests.integration.share_groups.task_programs import TOPIC, worker
 from tests.support.nodes.security import SECURE
 from tests.support.rk_in_process import rk_in_process
 from tests.support.waiting import PATIENCE_S, wait_until

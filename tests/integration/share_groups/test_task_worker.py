@@ -7,17 +7,17 @@ import json
 import os
 import subprocess
 import sys
-from contextlib import contextmanager
 
 import pytest
 
 from raftkafka.client import Producer
 from raftkafka.testing import BlockingCluster
+from tests.integration.share_groups.task_programs import TOPIC, python, worker
 from tests.support.nodes.security import SECURE
 from tests.support.page_blocks import blocks
 from tests.support.paths import ROOT
 from tests.support.rk import script
-from tests.support.waiting import PATIENCE_S, wait_until
+from tests.support.waiting import PATIENCE_S
 
 SIGNUP, ITS_TEST = [each.text for each in blocks(ROOT / "docs/guides/tasks.md") if each.language == "python"]
 MAIL_SERVER = """
@@ -52,32 +52,6 @@ def plain(record):
     producer.send_and_wait("shipped", record.value)
     print("passed on", record.value.decode(), flush=True)
 """
-TOPIC = "tasks.default"
-
-
-def python(directory, *arguments, **variables):
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")} | variables
-    subprocess.run([sys.executable, *arguments], cwd=directory, env=environment, check=True, timeout=PATIENCE_S)
-
-
-@contextmanager
-def worker(directory, *arguments):
-    """Yields a function that waits until the worker has printed a text, and returns all its output."""
-    log = directory / "worker.log"
-
-    def says(text):
-        wait_until(lambda: text in log.read_text() or process.poll() is not None, text)
-        said = log.read_text()
-        assert text in said
-        return said
-
-    command = [*script("rk"), "worker", *arguments]
-    with log.open("w") as output, subprocess.Popen(command, cwd=directory, stdout=output, stderr=output) as process:
-        try:
-            yield says
-        finally:
-            process.terminate()
-    assert process.returncode == 0, log.read_text()
 
 
 def test_the_guides_sign_up_sends_a_mail_with_retries_and_a_reminder(tmp_path):

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from raftkafka.testing import BlockingCluster
-from tests.integration.share_groups.test_task_worker import python, worker
+from tests.integration.share_groups.task_programs import python, worker
 from tests.support.rk import script
 from tests.support.waiting import PATIENCE_S, wait_until
 

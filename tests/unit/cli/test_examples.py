@@ -43,10 +43,10 @@ HARMLESS = re.compile(
 )
 """These only read, work on this machine, or do what the cluster would do anyway."""
 NEEDS_MORE = re.compile(
-    r"rk (worker|reassign|deploy|user set|cluster add-voter|cluster remove-voter 99)\b.*"
+    r"rk (worker|jobs retry|reassign|deploy|user set|cluster add-voter|cluster remove-voter 99)\b.*"
     r"|rk (log prepare|link (resend|prepare-rollback|finish-rollback))\b.*"
 )
-"""These need the user's own module, files or password, or a node that no cluster has."""
+"""These need the user's own module, files or password, or a node or a job that no cluster has."""
 
 
 def test_no_example_does_harm_without_a_question():

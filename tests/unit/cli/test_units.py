@@ -25,6 +25,7 @@ AMOUNTS = {
 WITHOUT_A_UNIT = (
     r"--(.*-)?(port|offset|partitions?|version|id)|--broker(-logger)?|--with-parent|--before|--shift-by|--rate"
     r"|--(attempts|concurrency|last|limit|lines|max-batches|max-messages|nodes|records|replicas|replication-factor)"
+    r"|--processes"
 )
 """Ids, offsets and counts. A new option with a number belongs here or above."""
 AGES = {

@@ -106,7 +106,7 @@ def worker(
     and a dead-letter topic. --attempts and --backoff-ms change the group for all its workers. The first signal lets the running jobs finish, and the second cancels
     them.
     """
-    from raftkafka.cli.admin import admin_of
+    from raftkafka.cli.admin import client_of
     from raftkafka.cli.cluster_choice import as_variables
     from raftkafka.cli.command_config import client_options
     from raftkafka.cli.commands.worker.function import load
@@ -118,12 +118,12 @@ def worker(
     from raftkafka.client.jobs.calls import DEFAULT_GROUP
     from raftkafka.client.jobs.marks import READER_RACK
     from raftkafka.client.share.consumer import ShareConsumer
-    from raftkafka.model.queues import QUEUE_PREFIX
     from raftkafka.model.topics import why_illegal
     from raftkafka.tasks.connection import use_in_worker
     from raftkafka.tasks.gate import Gate
     from raftkafka.tasks.registry import REGISTRY
     from raftkafka.tasks.running import run_job
+    from raftkafka.terminal.session import told_when_slow
 
     if ":" in function and (not topic or group is None):
         raise click.MissingParameter(param_hint="'--group'" if topic else "'--topic'", param_type="option")
@@ -161,21 +161,20 @@ def worker(
 
     @asynccontextmanager
     async def prepared() -> AsyncIterator[Callable[[], Awaitable[None]]]:
-        async with admin_of(bootstrap_server, timeout_ms) as admin:
-            await prepare(admin, group, topics, queues, configs_of(attempts, backoff_ms))
-            producer = admin._producer_of_copies()
-            try:
-                gate = Gate(admin, producer, group)
-                if queues and await prepare_jobs(
-                    admin, gate, [each for each in topics if each.startswith(QUEUE_PREFIX)]
-                ):
-                    consumer._settings = replace(consumer._settings, client_rack=READER_RACK)  # it has not started yet
-                in_processes = processes is not None
-                yield partial(
-                    work, consumer, handler, topics, pool, processes or concurrency, gate, in_processes=in_processes
-                )
-            finally:
-                await producer.stop(flush=False)
+        servers, client = client_of(bootstrap_server, timeout_ms)
+        producer = client._producer_of_copies()
+        gate = Gate(client, producer, group)
+        try:
+            with told_when_slow(servers, timeout_ms):
+                await client.start()
+                await prepare(client, group, topics, queues, configs_of(attempts, backoff_ms))
+                if queues and await prepare_jobs(client, gate, topics):  # the consumer has not started yet
+                    consumer._settings = replace(consumer._settings, client_rack=READER_RACK)
+            places, in_processes = processes or concurrency, processes is not None
+            yield partial(work, consumer, handler, topics, pool, places, gate, in_processes=in_processes)
+        finally:
+            await producer.stop(flush=False)
+            await client.stop()
 
     ready = f"{function} takes the jobs of {', '.join(topics)} in group {group}"
     return Shift(consumer, topics, ready=ready).run(prepared())

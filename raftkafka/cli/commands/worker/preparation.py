@@ -13,7 +13,7 @@ from raftkafka.client.jobs.results import provide_results
 from raftkafka.client.share.group_setup import GroupSetup
 from raftkafka.model.api.configs import AlterableConfig, AlterOperation
 from raftkafka.model.errors import ApiError, ConfigurationError
-from raftkafka.model.queues import GROUPS_CONFIG, groups_of, marks_topic, results_topic
+from raftkafka.model.queues import GROUPS_CONFIG, QUEUE_PREFIX, groups_of, marks_topic, results_topic
 from raftkafka.tasks.application import VARIABLE
 from raftkafka.tasks.gate import Gate
 from raftkafka.tasks.queues import Queue, check_known
@@ -45,9 +45,12 @@ async def prepare(
 
 
 async def prepare_jobs(admin: Admin, gate: Gate, topics: Sequence[str]) -> bool:
-    """Provide the marks and the results of these queues. Returns whether the worker will heed all cancellations."""
-    watched = 0
-    for topic in topics:
+    """Provide the marks and the results of the queues among these topics.
+
+    Returns whether the worker will heed all cancellations.
+    """
+    queues, watched = [each for each in topics if each.startswith(QUEUE_PREFIX)], 0
+    for topic in queues:
         remedy = f"Allow this user to create, read and write {marks_topic(topic)}, and restart the worker"
         with _unless_refused(f"the waiting jobs of {topic} cannot be cancelled", remedy):
             await gate.watch(topic)
@@ -56,7 +59,7 @@ async def prepare_jobs(admin: Admin, gate: Gate, topics: Sequence[str]) -> bool:
             remedy = "Allow this user to create and write it"
             with _unless_refused(f"cannot create the topic {results_topic(topic)}", remedy):
                 await provide_results(admin, topic)
-    return watched == len(topics)
+    return watched == len(queues)
 
 
 def _only(applications: Collection[str], topic: str) -> str:
