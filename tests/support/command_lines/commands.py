@@ -17,6 +17,7 @@ from unittest.mock import patch
 
 from raftkafka.cli.commands import root
 from raftkafka.cli.examples import EXAMPLES
+from raftkafka.tasks import connection
 from raftkafka.tasks.registry import REGISTRY
 from tests.support.command_lines.command_tree import commands
 from tests.support.rk_in_process import Done, rk_in_process
@@ -97,7 +98,12 @@ def run(line: str, servers: str, timeout_ms: int, properties: str = "") -> Done:
     else:
         words = [*words, *options] if program in _SUBCOMMAND_FIRST else [*options, *words]
     sys.modules.pop("signup", None)  # as in a new process, the import defines the task
-    with _a_line_on_stdin(), patch.dict(REGISTRY._entries, clear=True):
+    with (
+        _a_line_on_stdin(),
+        patch.dict(REGISTRY._entries, clear=True),
+        patch.dict(os.environ),
+        patch.dict(connection._of_worker),
+    ):
         return rk_in_process(*words, program=program)
 
 
