@@ -35,9 +35,8 @@ def resolve() -> tuple[str, dict[str, str]]:
             return profiles.load(name).resolve()
         except ConfigurationError as error:
             raise ConfigurationError(f"{PROFILE}: {error}") from None
-    if path := os.environ.get(CONFIG):
-        return with_file(os.environ.get(SERVERS), path)
-    return os.environ.get(SERVERS) or DEFAULT_BOOTSTRAP, {}
+    servers, path = os.environ.get("RK_BOOTSTRAP_SERVER"), os.environ.get("RK_COMMAND_CONFIG")
+    return with_file(servers, path) if path else (servers or DEFAULT_BOOTSTRAP, {})
 
 
 def with_file(servers: str | None, path: str) -> tuple[str, dict[str, str]]:

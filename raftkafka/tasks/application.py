@@ -14,7 +14,9 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
+from raftkafka._input_files import SETTINGS, read_bounded
 from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.text_files import text_of
 
 VARIABLE: Final = "RK_APPLICATION"
 _MAIN: Final = ("__main__", "__mp_main__")
@@ -73,7 +75,7 @@ def _declared_name(directory: Path) -> str | None:
     if not os.path.isfile(path):
         return None
     try:
-        declared = tomllib.loads(path.read_text(encoding="utf-8-sig"))
+        declared = tomllib.loads(text_of(read_bounded(path, SETTINGS), comments=("#",)))
     except (OSError, ValueError) as error:
         raise ConfigurationError(f"cannot read the application's name in {path} ({error}): set {VARIABLE}") from None
     match declared:

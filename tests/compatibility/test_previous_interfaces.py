@@ -30,9 +30,15 @@ READERS = (
 )
 PROMISED = {metrics.facts: shown.metrics, package.facts: shown.package}
 """The manual refers to `--help` and to the OpenAPI document for all their facts. Settings files are stored data."""
+NO_OVERWRITE = "a redrive writes to a retry topic, so it cannot set a key back"
 CHANGED = {
     commands.of_rk: {
         "rk consume --isolation-level default": "it follows the output, so that no aborted record is printed unmarked",
+        "rk group redrive --overwrite-newer": NO_OVERWRITE,
+    },
+    http.facts: {
+        f"POST /api/v1/groups/{{group}}/redrive {each}": NO_OVERWRITE
+        for each in ("takes.overwrite_newer", "takes.overwrite_newer default", "answer.unchecked", "answer.unchecked[]")
     },
 }
 """Facts that have changed or gone since that release, each with its reason. Empty it when `PREVIOUS_RELEASE` changes."""

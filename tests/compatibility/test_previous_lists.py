@@ -17,6 +17,7 @@ EDITED = {
         for each in ("document", "exit code", *LATENCY_FIELDS)
     },
     **dict.fromkeys(("InvalidSchemaError.code", "RegistryError.code"), "the docs show `code` only for other errors"),
+    "Admin.redrive_dead_letters(overwrite_newer)": "a redrive writes to a retry topic, so it cannot set a key back",
     "Admin.delete_topics(names)": "it also takes described topics",
     "Consumer.__anext__": "its annotation names the coroutine, because it notes its caller before that runs",
 }

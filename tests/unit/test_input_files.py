@@ -42,6 +42,7 @@ UNBOUNDED = {
     "operations/pod/joining.py",
     "operations/pod/kubernetes_api.py",
     "operations/pod/starting.py",
+    "tasks/application.py",
     "testing/processes.py",
     # Methods with these names that read no file
     "schemas/formats/avro.py",

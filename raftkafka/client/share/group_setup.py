@@ -15,14 +15,21 @@ from itertools import count
 from typing import Final, TypeVar
 
 from raftkafka.client.admin.admin import Admin
-from raftkafka.client.admin.configs import ConfigResource
+from raftkafka.client.admin.configs import ConfigResource, described
 from raftkafka.client.admin.group_descriptions import SHARE
 from raftkafka.client.admin.job_topics import ROOM_FOR_COPIES, JobTopic, is_refusal
 from raftkafka.client.admin.offset_resets import ToEarliest
 from raftkafka.client.admin.waiting_letters import progress_group
 from raftkafka.client.share.rules import BACKOFF, LETTERS, rules_of
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.api.configs import AlterableConfig, ConfigSource, DescribedConfig, ResourceType
+from raftkafka.model.api.configs import (
+    AlterableConfig,
+    ConfigSource,
+    DescribeConfigs,
+    DescribeConfigsResource,
+    DescribedConfig,
+    ResourceType,
+)
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.escaping import shell_command
 from raftkafka.model.topics import NAME_MAX_CHARS
@@ -68,18 +75,18 @@ class GroupSetup:
         Returns whether the group has no start offsets yet, so that the caller must `start_at_earliest`.
         """
         try:
-            (described,) = await self._admin.describe_groups([self._group])
-            if described.state != "Dead" and described.group_type != SHARE:
+            (group,) = await self._admin.describe_groups([self._group])
+            if group.state != "Dead" and group.group_type != SHARE:
                 return False  # the join is refused, and says why
-            is_new = described.state == "Dead" or not await self._has_started()
+            is_new = group.state == "Dead" or not await self._has_started()
         except ApiError as error:
             if not is_refusal(error):
                 raise
             return False  # so is this one
-        found = await self._unless_refused(self._admin.describe_configs([self._resource]))
+        found = await self._unless_refused(self._describe())
         if not isinstance(found, _Refused):
             # Copies would show an older group's records to the readers of its dead letters.
-            await self._add_configs(found[self._resource], given if is_new else {*given, COPY})
+            await self._add_configs(found, given if is_new else {*given, COPY})
         elif is_new:  # an operator may have set any of the configs
             letters = await self._letters_name()
             self._commands += [self._letters(letters).creation, self._setting(_defaults(letters, given))]
@@ -103,6 +110,14 @@ class GroupSetup:
             if tries == _QUIET_TRIES:
                 self._warn(f"the new group {self._group} has a member that has not fetched yet: waiting for it")
             await sleep(_RESET_AGAIN_S)  # the other members leave for the same step, fetch, or time out
+
+    async def _describe(self) -> Sequence[DescribedConfig]:
+        """The brokers' default of the back-off is described only to a caller that names it."""
+        names = (RESET, ISOLATION, BACKOFF, LETTERS, COPY)
+        row = DescribeConfigsResource(
+            resource_type=ResourceType.GROUP, resource_name=self._group, configuration_keys=names
+        )
+        return described(await self._admin._read(DescribeConfigs(resources=(row,))))[self._resource]
 
     async def _has_started(self) -> bool:
         offsets = await self._admin.list_share_group_offsets(self._group)

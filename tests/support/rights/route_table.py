@@ -40,6 +40,7 @@ class Call(NamedTuple):
 def set_scene(node):
     node.create("orders", "copies", "old", "small", "moving", "ledger", "stuck", "stalled", "dlq.work", "full")
     node.create("__retry.workers.orders")
+    _configure(node, configs.ResourceType.TOPIC, "__retry.workers.orders", "retention.share.groups", "workers")
     listeners = (ListenerEndpoint(name="PLAINTEXT", host="node2", port=9092),)
     node.commit(RegisterBroker(node_id=2, incarnation_id=bytes(16), listeners=listeners))
     node.commit(AddAcl(acl=acl("User:bob", "READ", "TOPIC", "lost")))

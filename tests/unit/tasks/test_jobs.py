@@ -9,7 +9,6 @@ from uuid import UUID
 
 import pytest
 
-from raftkafka.cli.commands.link.report import unmarked_queues
 from raftkafka.client.jobs.ids import key_of, needle_of, new_id, tick_id, written_ms
 from raftkafka.client.jobs.marks import FRESH_S, Kind, mark_in
 from raftkafka.client.types import ShareRecord
@@ -164,9 +163,3 @@ async def test_the_gate_opens_only_with_fresh_marks_and_reads_them_once_for_many
     assert (its.is_open(TOPIC, "a"), its.is_open(TOPIC, "b")) == (False, True)
     key, mark = marks.written[-1]
     assert (key, mark.kind, mark_in(mark.encoded())) == (key_of("a"), Kind.SKIPPED, mark)
-
-
-def test_a_link_that_follows_a_queue_without_its_marks_is_reported():
-    topics = [SimpleNamespace(name=each) for each in ("orders", "tasks.a", "tasks-marks.a", "tasks.b")]
-    (warning,) = unmarked_queues([SimpleNamespace(name="east", topics=topics)])
-    assert "tasks.b without tasks-marks.b" in warning

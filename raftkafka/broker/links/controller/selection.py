@@ -10,6 +10,7 @@ from typing import Final
 from raftkafka.broker.groups.regexes import compile_plain_regex
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.queues import queue_topic_of
 from raftkafka.model.retry_topics import source_of
 from raftkafka.model.rights import AclBinding, AclResourceType, PatternType
 from raftkafka.model.schedules import HIDDEN_PREFIXES, owner_of
@@ -39,7 +40,7 @@ class Selection:
 
     @cached_property
     def _topics(self) -> Callable[[str], bool]:
-        """A default schedule follows with its target, and a retry topic with its source, unless it is excluded."""
+        """A default schedule, a retry topic and the state of a queue follow with their topic, unless they are excluded."""
         matches = _matcher(self._settings.topics, self._settings.excluded_topics)
         is_excluded = self.excludes_topic
         return lambda name: any(map(matches, _followed_with(name))) and not is_excluded(name)
@@ -83,7 +84,9 @@ class Selection:
 
 
 def _followed_with(name: str) -> set[str]:
-    return {name, owner_of(name), source_of(owner_of(name))}
+    """The topic's name, and those of the topics that it serves."""
+    owner = owner_of(name)
+    return {name, owner, source_of(owner), queue_topic_of(name) or name}
 
 
 def _matcher(included: tuple[str, ...], excluded: tuple[str, ...]) -> Callable[[str], bool]:

@@ -96,8 +96,6 @@ def _confirm_lost_access(checked: CheckLinkResponse) -> None:
 def status(name: str | None, partitions: bool, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Show the state, lag and problems of all links, or of one link and its topics."""
     links = ask(bootstrap_server, timeout_ms, lambda admin: admin.describe_links(name, include_partitions=partitions))
-    for each in report.unmarked_queues(links):
-        say(each)
     if json:
         as_json({"links": [documents.described(each) for each in links]})
     else:

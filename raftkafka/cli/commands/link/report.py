@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from raftkafka.model.queues import QUEUE_PREFIX, marks_topic, results_topic
 from raftkafka.terminal.output import counted, line, printable, table
 
 if TYPE_CHECKING:
@@ -32,18 +31,6 @@ def examined(source: CheckLinkResponse | CreateLinkResponse) -> Iterator[str]:
         yield f"{'error' if each.error_code else 'warning'} ({each.kind}): {each.message}"
     if not source.findings:
         yield "no findings"
-
-
-def unmarked_queues(links: Sequence[DescribedLink]) -> Iterator[str]:
-    """A warning for each queue of tasks that a link follows without its marks."""
-    for link in links:
-        names = {each.name for each in link.topics}
-        for name in sorted(names):
-            if name.startswith(QUEUE_PREFIX) and marks_topic(name) not in names:
-                yield (
-                    f"link {link.name} follows {name} without {marks_topic(name)}, so cancelled jobs would run here. "
-                    f"If the source has that topic or {results_topic(name)}, let the patterns match them"
-                )
 
 
 def show_links(links: Sequence[DescribedLink], *, with_topics: bool, with_partitions: bool) -> None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import pickle
 import resource
 import signal
 import socket
@@ -22,7 +21,7 @@ import uvloop
 
 from raftkafka.cli.commands.worker.function import load
 from raftkafka.cli.commands.worker.log_setup import set_up_logging
-from raftkafka.cli.commands.worker.outcomes import LENGTH, Outcome, Raised, described, framed
+from raftkafka.cli.commands.worker.outcomes import LENGTH, Outcome, Raised, described, framed, record_in
 from raftkafka.client.handlers import complete
 from raftkafka.client.outputs import Outputs
 from raftkafka.client.retry_later import RetryLater, verdict_in
@@ -56,7 +55,7 @@ def main(function: str, descriptor: int, worker_pid: int) -> None:
             link.sendall(framed(Outcome(raised, peak_bytes)))  # the first one says that the process is ready
             if not (length := requests.read(LENGTH.size)):
                 return
-            record = pickle.loads(requests.read(*LENGTH.unpack(length)))  # noqa: S301 - see `framed`
+            record = record_in(requests.read(*LENGTH.unpack(length)))
             raised = copy_context().run(_run, handler, record, runner)
 
 

@@ -1,28 +1,44 @@
 """How a job's outcome travels from its process to the worker. Layer 5.
 
-An exception may not survive pickling, so the worker gets its description, and raises a stand-in with the same name.
+Messages are CBOR arrays. An exception cannot travel, so the worker gets its description, and raises a stand-in with the same name.
 """
 
 from __future__ import annotations
 
-import pickle
 import struct
 from traceback import format_exception
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
-from raftkafka.client.producer.due_times import Delay
+import cbor2
+
+from raftkafka.client.producer.due_times import delay_ms
 from raftkafka.client.retry_later import RetryLater, verdict_in
 from raftkafka.client.share.errors import RejectRecord
 from raftkafka.client.share.failure_log import ERROR_MAX_CHARS
 from raftkafka.client.share.verdicts import failure_of
+from raftkafka.client.types import ShareRecord
+from raftkafka.model.encoding.kafka_types import fitted
 
 LENGTH: Final = struct.Struct("!Q")
 
 
-def framed(message: object) -> bytes:
-    """Both ends are processes of one worker, on a socket that no other has."""
-    pickled = pickle.dumps(message)
-    return LENGTH.pack(len(pickled)) + pickled
+def framed(message: ShareRecord | Outcome) -> bytes:
+    encoded = cbor2.dumps(message)
+    return LENGTH.pack(len(encoded)) + encoded
+
+
+def record_in(message: bytes) -> ShareRecord:
+    record = ShareRecord(*cbor2.loads(message))
+    return record._replace(headers=tuple([(name, content) for name, content in record.headers]))
+
+
+def outcome_in(message: bytes) -> Outcome:
+    raised, peak_bytes = cbor2.loads(message)
+    return Outcome(_raised_in(raised), peak_bytes)
+
+
+def _raised_in(fields: list[Any] | None) -> Raised | None:
+    return None if fields is None else Raised(*fields)._replace(cause=_raised_in(fields[-1]))
 
 
 class Raised(NamedTuple):
@@ -32,7 +48,7 @@ class Raised(NamedTuple):
     text: str
     trace: str
     is_rejection: bool = False
-    retry: tuple[Delay, int, str | None] | None = None
+    retry: tuple[float, int, str | None] | None = None
     cause: Raised | None = None
 
     def stand_in(self) -> Exception:
@@ -60,10 +76,10 @@ def described(error: BaseException) -> Raised:
     if not isinstance(error, RetryLater):
         return _plain(error)._replace(is_rejection=isinstance(error, RejectRecord))
     cause = error.__cause__ or error.__context__
-    retry = error.delay, error.attempts, error.topic
+    retry = delay_ms(error.delay) / 1000, error.attempts, error.topic
     return _plain(error)._replace(retry=retry, cause=None if cause is None else _plain(cause))
 
 
 def _plain(error: BaseException) -> Raised:
     failure = failure_of(error)
-    return Raised(failure.type, failure.text, "".join(format_exception(error))[:ERROR_MAX_CHARS].rstrip())
+    return Raised(failure.type, failure.text, fitted("".join(format_exception(error)).rstrip(), ERROR_MAX_CHARS))

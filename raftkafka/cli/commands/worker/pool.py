@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import pickle
 import signal
 import socket
 import subprocess
@@ -15,7 +14,7 @@ import sys
 from contextlib import suppress
 from typing import Final
 
-from raftkafka.cli.commands.worker.outcomes import LENGTH, Outcome, framed
+from raftkafka.cli.commands.worker.outcomes import LENGTH, Outcome, framed, outcome_in
 from raftkafka.client.types import ShareRecord
 from raftkafka.tasks.running import time_limit
 
@@ -48,20 +47,19 @@ class _Child:
             if record is not None:
                 await asyncio.get_running_loop().sock_sendall(self._link, framed(record))
             (length,) = LENGTH.unpack(await self._received(LENGTH.size))
-            outcome: Outcome = pickle.loads(await self._received(length))  # noqa: S301 - see `framed`
+            return outcome_in(await self._received(length))
         except ConnectionError:
             code = await self.end(EXIT_WITHIN_S)
             how = f"with exit code {code}" if code >= 0 else f"by signal {-code} ({signal.strsignal(-code)})"
             raise ChildProcessError(f"the job's process has ended {how}") from None
-        return outcome
 
-    async def _received(self, size: int) -> bytearray:
+    async def _received(self, size: int) -> bytes:
         received = bytearray()
         while len(received) < size:
             if not (part := await asyncio.get_running_loop().sock_recv(self._link, size - len(received))):
                 raise ConnectionResetError
             received += part
-        return received
+        return bytes(received)
 
     async def end(self, patience_s: float) -> int:
         """Returns the exit code. A process that does not end by itself in time is killed."""

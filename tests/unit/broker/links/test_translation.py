@@ -113,6 +113,13 @@ def test_a_default_schedule_follows_with_its_target(topics, excluded, follows):
     )
 
 
+@pytest.mark.parametrize("name", ["tasks-cron.mails", "tasks-marks.mails", "tasks-results.mails"])
+def test_the_state_of_a_queue_follows_with_it(name):
+    for queue, follows in (("tasks.mails", True), ("tasks.other", False)):
+        selection = Selection(LinkSettings(bootstrap_servers="source:9092", topics=(queue,)))
+        assert selection.has_topic(SourceTopic(name=name, is_internal=False)) == follows
+
+
 @pytest.mark.parametrize(("name", "follows"), [("__schedule.t", True), ("__retry.g", True), ("__other", False)])
 def test_a_link_follows_a_topic_that_is_internal_only_to_hide_it(name, follows):
     selection = Selection(LinkSettings(bootstrap_servers="east:9092", topics=(".*",)))
