@@ -52,7 +52,9 @@ def test_the_rights_of_a_route(node, route):
         status, body, changed = called(node, route, call, grants.exactly(*call.needs))
         assert status == call.status if call.status else status < 300, body
         assert all(re.search(each, body) for each in call.needs.values() if isinstance(each, str)), body
-        assert not call.locks or ("orders", 0) in changed, "a refused redrive has passed over its dead letter"
+        assert not call.locks or ("__retry.workers.orders", 0) in changed, (
+            "a refused redrive has passed over its dead letter"
+        )
         if changed:
             node.settle(2.5 if "reassignments" in route else 0.05)  # a throttle is removed in the background
 
