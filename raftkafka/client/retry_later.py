@@ -8,6 +8,8 @@ from raftkafka.client.producer.due_times import Delay, delay_ms, due_ms_of
 from raftkafka.client.retry_header import ATTEMPTS_MAX, RETRY_HEADER, RetryMark
 from raftkafka.client.share.errors import RejectRecord
 from raftkafka.client.types import Headers, ShareRecord, WallClock
+from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.job_keys import is_serial
 
 ATTEMPTS: Final = 10
 
@@ -31,6 +33,15 @@ class RetryLater(Exception):  # noqa: N818 - a verdict, not a failure of the cli
         self.topic = topic
 
 
+class Requeue(RetryLater):
+    """A copy from a retry topic must not run there, because only its queue has the key or the rate. It joins the end of
+    that queue, which costs it no attempt.
+    """
+
+    def __init__(self) -> None:
+        super().__init__(0)
+
+
 def verdict_in(error: BaseException) -> BaseException:
     """The `RetryLater` or `RejectRecord` that a TaskGroup has wrapped, if nothing else has failed. Otherwise `error`.
 
@@ -46,11 +57,20 @@ def verdict_in(error: BaseException) -> BaseException:
 
 
 def check_attempts(record: ShareRecord, retry: RetryLater) -> None:
-    """Raises RejectRecord if the job has no attempt left. Its text names the error that has led to the retry."""
+    """Raises RejectRecord if the job has no attempt left. Its text names the error that has led to the retry.
+
+    Raises ConfigurationError for a serial job, whose copy would lose its place.
+    """
+    if is_serial(record.headers):
+        text = "a serial job keeps its place, so it is retried with the group's back-off, and not with RetryLater"
+        raise ConfigurationError(text + _cause_of(retry)) from retry
     if record.attempt >= retry.attempts:
-        cause = retry.__cause__ or retry.__context__
-        why = "" if cause is None else f": {type(cause).__name__}: {cause}"
-        raise RejectRecord(f"no retry is left after {record.attempt} attempts{why}") from retry
+        raise RejectRecord(f"no retry is left after {record.attempt} attempts{_cause_of(retry)}") from retry
+
+
+def _cause_of(retry: RetryLater) -> str:
+    cause = retry.__cause__ or retry.__context__
+    return "" if cause is None else f": {type(cause).__name__}: {cause}"
 
 
 def headers_of_copy(record: ShareRecord, topic: str, group: str) -> Headers:

@@ -18,7 +18,11 @@ GROUPS_CONFIG: Final = "retention.share.groups"
 """The topic config that lists the share groups whose unfinished records the topic keeps."""
 APPLICATION_CONFIG: Final = "tasks.application"
 """The topic config that names the application which owns a queue. Only clients read it."""
-QUEUE_CONFIGS: Final = frozenset({GROUPS_CONFIG, APPLICATION_CONFIG})
+KEYS_CONFIG: Final = "share.keys.enable"
+"""The topic config with which share groups obey the headers of `model/job_keys.py`."""
+RATE_CONFIG: Final = "share.delivery.rate"
+"""The topic config that limits the deliveries to each share group."""
+QUEUE_CONFIGS: Final = frozenset({GROUPS_CONFIG, APPLICATION_CONFIG, KEYS_CONFIG, RATE_CONFIG})
 
 _ENCODED: Final = re.compile(r"[%,\s]")
 

@@ -57,6 +57,11 @@ def only_start(batches: Sequence[AcknowledgementBatch]) -> bool:
     return not any(batch.acknowledge_types.strip(_START) for batch in sliced_rows(batches))
 
 
+def claims_locks(batches: Sequence[AcknowledgementBatch]) -> bool:
+    """Whether the member asks to begin or to continue its work on some record."""
+    return any(_START in each.acknowledge_types or _RENEW in each.acknowledge_types for each in batches)
+
+
 def has_renewal(batches: Sequence[AcknowledgementBatch], start: int) -> bool:
     """Whether the batches renew a lock from `start` on."""
     return any(

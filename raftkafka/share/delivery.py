@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 from raftkafka.model.api.share_fetch import Caution
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import MemberId
+from raftkafka.share.allowance import Charge
 from raftkafka.share.spans import Span
 
 DELIVERY_SPANS_MAX: Final = 500
@@ -41,6 +42,8 @@ class Delivery:
     reserves: bool = False
     has_company: bool = False
     spans: int = 0
+    charge: Charge | None = None
+    """Its records, as the topic's rate counts them."""
 
     def add(self, span: Span, caution: Caution) -> None:
         self.spans += 1

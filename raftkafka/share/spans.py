@@ -1,7 +1,7 @@
 """Ranges of unfinished records, in the order of their offsets.
 
 Layer 1, pure. Invariants: spans never overlap, and `records` and `count` describe them exactly. Spans are split, but
-never joined or widened.
+never joined. Only the last one is widened, by offsets that no span has had.
 """
 
 from __future__ import annotations
@@ -23,8 +23,11 @@ _FAR: Final = 16
 
 
 class State(IntEnum):
-    """A WAITING record is available after its back-off. REJECTED and EXHAUSTED ones wait for their dead letters."""
+    """A WAITING record is available after its back-off. REJECTED and EXHAUSTED ones wait for their dead letters. A
+    BLOCKED one waits for its key, and is stored as available.
+    """
 
+    BLOCKED = -1
     AVAILABLE = 0
     ACQUIRED = 1
     WAITING = 2
@@ -113,6 +116,23 @@ class Spans:
         self._spans.append(span)
         self._counts[span.state] += span.size
         self.records += span.size
+
+    def append_blocked(self, first: int, last: int) -> None:
+        """The backlog of a key stays one span, even if its records arrive one by one."""
+        tail = self._spans[-1] if self._spans else None
+        if (
+            tail is None
+            or tail.state is not State.BLOCKED
+            or tail.deliveries
+            or tail.has_crashed
+            or tail.last + 1 < first
+        ):
+            self.append(Span(first, last, State.BLOCKED, 0, 1))
+            return
+        tail.last = last
+        self._note(tail)
+        self._counts[State.BLOCKED] += last - first + 1
+        self.records += last - first + 1
 
     def set_state(self, span: Span, state: State, due_s: float = 0.0, holder: MemberId = NO_MEMBER) -> None:
         size = span.last - span.first + 1

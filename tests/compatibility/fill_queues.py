@@ -8,13 +8,14 @@ import sys
 from pathlib import Path
 
 from raftkafka.client import Producer, ShareConsumer
-from raftkafka.model.queues import APPLICATION_CONFIG, GROUPS_CONFIG, group_item
+from raftkafka.model.queues import APPLICATION_CONFIG, GROUPS_CONFIG, KEYS_CONFIG, RATE_CONFIG, group_item
 from raftkafka.testing import Cluster
 
 QUEUE, LETTERS, GROUP = "jobs", "dlq.mail", "mail, urgent"
 _SHORT = {"retention.ms": "1", "segment.bytes": "1024"}
+_RULES = {KEYS_CONFIG: "true", RATE_CONFIG: "100/s"}
 CONFIGS = {
-    QUEUE: {**_SHORT, GROUPS_CONFIG: group_item(GROUP), APPLICATION_CONFIG: "shop"},
+    QUEUE: {**_SHORT, **_RULES, GROUPS_CONFIG: group_item(GROUP), APPLICATION_CONFIG: "shop"},
     LETTERS: {**_SHORT, GROUPS_CONFIG: group_item(f"{GROUP}.redrive"), "errors.deadletterqueue.group.enable": "true"},
 }
 VALUES = [b"%d" % each * 600 for each in range(5)]

@@ -11,6 +11,7 @@ from tests.simulation.containment import mutations as containment
 from tests.simulation.everything import mutations as everything
 from tests.simulation.jobs import mutations as jobs
 from tests.simulation.journal import mutations as journal
+from tests.simulation.keys import mutations as keys
 from tests.simulation.links import mutations as links
 from tests.simulation.pipelines import mutations as pipelines
 from tests.simulation.queues import mutations as queues
@@ -30,6 +31,7 @@ HUNTS = {
     "groups": groups.HUNTS,
     "shares": shares.HUNTS,
     "queues": queues.HUNTS,
+    "keys": keys.HUNTS,
     "jobs": jobs.HUNTS,
     "links": links.HUNTS,
     "standby": standby.HUNTS,

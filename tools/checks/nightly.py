@@ -21,6 +21,7 @@ SEEDS = {
     "groups": "--seeds 100",
     "shares": "--seeds 100 --seconds 5",
     "queues": "--seeds 100",
+    "keys": "--seeds 200",
     "jobs": "--seeds 300",
     "links": "--seeds 50",
     "standby": "--seeds 200",

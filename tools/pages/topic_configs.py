@@ -24,7 +24,9 @@ A topic that does not set a config gets the value of the [broker key](#keys), or
 _RULES: Final = """
 - Retention deletes whole segments, and only if `cleanup.policy` includes `delete`. A segment expires when its newest record is older than `retention.ms`.
 - `retention.share.groups` [holds back retention](../operations/health.md#backlogs), and excludes compaction. A group in it begins at the earliest offset. In a
-  group's id, write `%25` for `%`, `%2C` for a comma and `%20` for a space. It and `tasks.application` need feature level 18, and are listed only if they are set.
+  group's id, write `%25` for `%`, `%2C` for a comma and `%20` for a space.
+- `share.keys.enable` and `share.delivery.rate` [restrict deliveries](share-consumer.md#keys-and-rates). They, `retention.share.groups` and `tasks.application` need
+  feature level 18, and are listed only if they are set.
 - `segment.ms` is compared with the timestamps of a segment's records when a batch arrives. Compaction never touches the active segment.
 - `flush.messages` and `flush.ms` [add fsyncs](../operations/durability.md#fsyncs-of-one-topic) to those of `log.flush.policy`. If the file sets
   `log.flush.interval.ms`, that is the default of `flush.ms`.

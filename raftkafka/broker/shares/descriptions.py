@@ -41,6 +41,7 @@ PURPOSE: Final = "share descriptions"
 
 _SHOWN: Final = {
     State.AVAILABLE: RecordState.AVAILABLE,
+    State.BLOCKED: RecordState.AVAILABLE,
     State.WAITING: RecordState.AVAILABLE,
     State.ACQUIRED: RecordState.ACQUIRED,
     State.REJECTED: RecordState.ARCHIVING,

@@ -16,6 +16,7 @@ from raftkafka.broker.fetch.records import ON_LOOP_BYTES
 from raftkafka.broker.partitions.either_tier import aborted_in
 from raftkafka.broker.shares.batches import Batches
 from raftkafka.broker.shares.gaps import pass_over
+from raftkafka.broker.shares.key_reading import KEYS_READ_BYTES, read_keys
 from raftkafka.broker.shares.share_partition import ShareContext, SharePartition
 from raftkafka.model.api.share_fetch import BATCH_OPTIMIZED, RESERVE, ShareFetch
 from raftkafka.model.errors import ApiError
@@ -114,7 +115,8 @@ class ShareReader:
                 break
             if taken is None and request.acquire_mode == BATCH_OPTIMIZED:
                 spare = self._choose_size(share, settings, deliveries.waiting(end))
-            if (read := self._read(share, wanted, end, wake)) is None:
+            is_unread = deliveries.is_unread(wanted.start)
+            if (read := self._read(share, wanted, end, wake, KEYS_READ_BYTES if is_unread else READ_MIN_BYTES)) is None:
                 if not (self.awaits_store and share.partition.is_remote(wanted.start)):
                     break
                 first = share.partition.log.log_start_offset  # a remote retry does not hold up local records
@@ -126,6 +128,8 @@ class ShareReader:
             is_committed = settings.isolation_level == "read_committed"
             aborted = aborted_in(share.partition, wanted.start, read) if is_committed else ()
             batches = Batches(read.records, wanted.start, aborted)
+            if is_unread:
+                read_keys(share, deliveries, read.records, batches)
             if share.ready() is not deliveries or self.reservation.is_released:
                 break
             if taken is None:
@@ -167,6 +171,7 @@ class ShareReader:
                 pass_over(deliveries, offsets, batches)
             elif delivery.left > 0:
                 deliveries.acquire(delivery, offsets, batches.end_of, settings, leaves_by_s)
+        deliveries.note_acquired(delivery, share.end_offset(settings))
         added = [(max(first, begin), last) for first, last, *_ in delivery.acquired if last >= begin]
         self._left_records -= left - delivery.left
         if added:
@@ -176,7 +181,9 @@ class ShareReader:
             taken.pieces += pieces
             self.size_bytes += sum(map(len, pieces))
 
-    def _read(self, share: SharePartition, wanted: range, end: Offset, wake: Wake) -> ReadResult | None:
+    def _read(
+        self, share: SharePartition, wanted: range, end: Offset, wake: Wake, least_bytes: int
+    ) -> ReadResult | None:
         """None if the records must wait. As in a fetch, only the first batch of a response may exceed its limits."""
         offset, reservation, is_remote = Offset(wanted.start), self.reservation, share.partition.is_remote(wanted.start)
         cold = None if is_remote else self.cold  # the aborts of an earlier read may have left the disk
@@ -195,7 +202,7 @@ class ShareReader:
             return ReadResult(records=memoryview(known.batch), first_offset=first, next_offset=following)
         expected = int(min(len(wanted), self._left_records) * share.record_bytes * 1.1)
         # A read returns whole batches. Without room for the last one, the fetch would have to read twice more.
-        size = max(0, min(room, expected + max(READ_MIN_BYTES, share.batch_bytes)))
+        size = max(0, min(room, expected + max(least_bytes, share.batch_bytes)))
         read = self._at_once(share, offset, size, end, wake)
         if read is None and cold is not None and cold.share is share and cold.offset == offset:
             read = cold.result if cold.result is not None and cold.result.unfit_bytes else None

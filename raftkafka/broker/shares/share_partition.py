@@ -26,9 +26,12 @@ from raftkafka.broker.shares.open_batches import OpenBatches
 from raftkafka.broker.shares.outcomes import Outcomes
 from raftkafka.broker.shares.state_exchange import StateLink
 from raftkafka.metadata.group_configs import reset_age_ms
+from raftkafka.metadata.image import Topic
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import mutable
-from raftkafka.model.ids import GroupId, MemberId, Offset, TimestampMs
+from raftkafka.model.ids import GroupId, MemberId, Offset, TimestampMs, TopicId
+from raftkafka.model.queues import KEYS_CONFIG, RATE_CONFIG
+from raftkafka.model.rates import rate_in
 from raftkafka.ports.clock import Clock
 from raftkafka.settings.values import ShareGroupSettings
 from raftkafka.share.deliveries import Deliveries
@@ -68,6 +71,7 @@ class ShareContext:
     clock: Clock
     timers: Timers[str]
     settings_of: Callable[[GroupId], ShareGroupSettings]
+    topic_of: Callable[[TopicId], Topic | None]
     write_dead_letters: Callable[[SharePartition], Coroutine[Any, Any, None]]
     loop_time: Callable[[], float]
     counts: Outcomes
@@ -116,6 +120,8 @@ class SharePartition:
         """The recent sizes of a record and a batch, by which a read is sized."""
         self._context = context
         self._expiry = Loss.DELETED if is_queue else None
+        self._obeyed: Topic | None = None
+        """The topic as it was when its configs were last applied."""
         self._asleep: dict[Sleeper, None] = {}
         self._dead_letters: asyncio.Task[None] | None = None
         self._search: asyncio.Task[None] | None = None
@@ -184,7 +190,18 @@ class SharePartition:
         if not self.stored.is_open() or deliveries is None or leader is None or not leader.hw_serves_consumers():
             return None
         self.stored.drop_deleted(deliveries, self._expiry)
+        topic = self._context.topic_of(self.partition.topic_partition.topic_id)
+        if topic is not self._obeyed and topic is not None:
+            self._obey(topic, deliveries)
         return deliveries
+
+    def _obey(self, topic: Topic, deliveries: Deliveries) -> None:
+        self._obeyed, now_s = topic, self._context.now_s()
+        deliveries.obey_keys(self.settings, now_s, is_enabled=topic.configs.get(KEYS_CONFIG) == "true")
+        if (rate := rate_in(topic.configs.get(RATE_CONFIG, ""))) is not None:
+            rate = rate.part(self.partition.topic_partition.partition, len(topic.partitions)).spread()
+        deliveries.obey_rate(rate, now_s)
+        self._set_timer(deliveries)
 
     def find_start(self) -> bool:
         """Apply `share.auto.offset.reset` if the state has no start offset. False if that must be repeated. May pause.
@@ -286,7 +303,8 @@ class SharePartition:
     def restart_locks(self, delivery: Delivery, lock_s: float) -> None:
         """The records leave for their member now."""
         if (deliveries := self.stored.deliveries) is not None:
-            deliveries.lock_until(delivery, self._context.now_s() + lock_s)
+            deliveries.lock_until(delivery, (now_s := self._context.now_s()) + lock_s)
+            deliveries.note_left(delivery, now_s)
             self._set_timer(deliveries)
 
     def release_all(self, member_id: MemberId, *, is_crash: bool, scatters: bool) -> None:

@@ -11,6 +11,7 @@ import asyncio
 import logging
 from collections import Counter
 from collections.abc import Callable
+from math import inf
 from typing import Final
 
 from raftkafka.broker.partitions.partition import Partition
@@ -217,6 +218,8 @@ class StoredDeliveries:
             spans[-1].last = min(spans[-1].last, end - 1)
         self.deliveries = Deliveries(end, spans, self._outcomes)
         self.deliveries.losses = summary.losses
+        # After a reset, or a loss of records, the state does not tell what members may hold.
+        self.deliveries.held_below = end if summary.leader_epoch >= 0 and end == summary.next_offset else inf
         return True
 
     def _valid_below(self, summary: snapshot.Summary) -> int | None:

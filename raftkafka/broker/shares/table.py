@@ -57,6 +57,7 @@ class ShareTable:
             clock=clock,
             timers=Timers(self._time_is_up),
             settings_of=lambda group_id: groups.parts.configs.share_of(store.image, group_id),
+            topic_of=lambda topic_id: store.image.topics.get(topic_id),  # noqa: PLW0108 - the image changes
             write_dead_letters=dead_letters.write_all,
             loop_time=asyncio.get_running_loop().time,
             counts=Outcomes(),

@@ -76,6 +76,10 @@ class FailureLog:
         else:
             _write(logging.WARNING, text, values, None)
 
+    def lapsed(self, job: Job) -> None:
+        text = "%s: the lock of offset %s could not be renewed. Its handler is cancelled, because the job is serial"
+        self._add(_Line(job.record.delivery_count, text, self._names(job), None))
+
     def _names(self, job: Job) -> tuple[TopicPartition, str]:
         """The partition of the job's record, and its offset with the application's description."""
         place, offset = job.lot.topic_partition, job.record.offset

@@ -34,6 +34,8 @@ class Parcel:
 
     kinds: dict[Lot, dict[int, int]]
     renews: bool
+    sent_at: float = -inf
+    """The time of a renewal."""
 
     def row(self, key: TopicIdPartition) -> SharePartitionRow:
         """Each record with a failure gets a batch of its own."""
@@ -134,6 +136,7 @@ class Holdings:
             lot.unrenewed = dict.fromkeys(offsets - lot.unrenewable, AcknowledgeType.RENEW)
         parcels = _parcels([lot for lot in lots if lot.unrenewed], renews=True)
         for parcel in parcels.values():
+            parcel.sent_at = now
             for lot in parcel.kinds:
                 parcel.kinds[lot], lot.unrenewed = _split(lot.unrenewed, lot.width)
                 lot.renewals += 1
@@ -168,6 +171,8 @@ class Holdings:
                     # After another error, the broker may have renewed the lock too.
                     lot.lock_s, lot.locked_until = lock_s, now + lock_s
                     lot.renew_at = min(lot.renew_at, now + lock_s * RENEWED_AT)
+                    if error is None:
+                        lot.renew_leases(kinds, parcel.sent_at)
                 continue
             lot.in_flight -= 1
             if _START in kinds.values():

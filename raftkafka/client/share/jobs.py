@@ -3,7 +3,7 @@
 Invariants: at most `concurrency` handlers run beside the detached ones, and no two have the same record. A record that
 has not started gets no verdict. Only a quick worker starts a record before the broker has confirmed the start, and only
 one without a caution. A suspect starts when nothing runs but overdue handlers, and nothing else starts until its verdict
-is settled.
+is settled. A serial record starts only within its lease, and gets no verdict while its handler runs.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ class Jobs(Generic[_Runner]):
         running = self.running
         while self._confirmed and len(running) < self._places:
             job = self._confirmed.popleft()
-            if job.lot.holds(job.record.offset, now):
+            if job.lot.may_start(job.record.offset, now):
                 job.began_at = job.held_since = now
                 running[job] = runner
                 self._has_suspect_started = job is self._suspect
@@ -91,7 +91,12 @@ class Jobs(Generic[_Runner]):
             self._count_places()
             self._unannounced_max = 0
         self._prefetch.note(now - job.began_at)
-        if job.is_released:
+        if job.owes and kind not in (_RELEASE, _RETURN) and not job.is_cancelled:
+            job.is_released = False
+            job.lot.finish(job.record, kind, failure)
+        elif job.owes:
+            job.send_release()
+        elif job.is_released:
             # A handler that returns after its cancellation may have skipped its work.
             if kind not in (_RELEASE, _RETURN) and not job.is_cancelled:
                 self.finished.remember(job.lot, job.record, failure)
@@ -167,6 +172,7 @@ class Jobs(Generic[_Runner]):
         lot.withdraw({offset})
         job.lot.open.discard(offset)
         job.lot, job.record, job.held_since, job.is_released = lot, record, now, False
+        job.owes = False
         job.announce(now)
         if lot.caution is Caution.ALONE and self._suspect is None and not job.is_overdue:
             self._withdraw()

@@ -1,7 +1,7 @@
 """Carries out the `RetryLater` of a handler, through the schedule of the group's retry topic. Layer 3.
 
 Invariants: a record is accepted only after its copy is acknowledged. A crash in between repeats the job, and loses none.
-A copy never goes to the topic of its record.
+A copy goes to the topic of its record only if it must obey that topic's keys or rate, and then names its group.
 """
 
 from __future__ import annotations
@@ -10,11 +10,12 @@ import asyncio
 from typing import TYPE_CHECKING, Any
 
 from raftkafka.client.retry_header import retry_mark
-from raftkafka.client.retry_later import RetryLater, check_attempts, headers_of_copy
+from raftkafka.client.retry_later import Requeue, RetryLater, check_attempts, headers_of_copy
 from raftkafka.client.retry_origin import Origin, without_origin
 from raftkafka.client.share.member import ShareMember
 from raftkafka.client.types import ShareRecord
 from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.job_keys import is_serial
 from raftkafka.model.retry_topics import retry_topic
 
 if TYPE_CHECKING:
@@ -33,10 +34,24 @@ class LaterRetries:
         self._producer: Producer | None = None
         """Created on first use: most workers never write, and need no right to."""
 
-    def is_for_other_group(self, record: ShareRecord) -> bool:
-        """Whether the record is a copy that another group has asked for. This group has had the original."""
+    def may_run(self, fetched: ShareRecord, record: ShareRecord) -> bool:
+        """False for a copy that another group has asked for: this group has had the original. `fetched` has the record's
+        real place. Raises Requeue for a serial record in a retry topic, such as a redriven one.
+        """
         mark = retry_mark(record.topic, record.headers)
-        return mark is not None and mark.group != self._group
+        if mark is not None and mark.group != self._group:
+            return False
+        if fetched.topic != record.topic and is_serial(record.headers):
+            raise Requeue
+        return True
+
+    async def requeue(self, record: ShareRecord) -> None:
+        """Returns when the record is at the end of its first partition. Raises RaftKafkaError."""
+        headers = without_origin(headers_of_copy(record._replace(delivery_count=0), record.topic, self._group))
+        producer = await self._started_producer()
+        await producer.send_and_wait(
+            record.topic, record.value, key=record.key, partition=record.partition, headers=headers
+        )
 
     async def schedule(self, record: ShareRecord, retry: RetryLater) -> None:
         """Returns when the copy is stored.

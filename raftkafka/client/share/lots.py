@@ -23,11 +23,14 @@ from raftkafka.model.api.share_fetch import (
 )
 from raftkafka.model.errors import ApiError, CorruptionError
 from raftkafka.model.ids import TopicIdPartition
+from raftkafka.model.job_keys import is_serial
 from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import Record, decode_records
 
 RENEWED_AT: Final = 1 / 3
 """The part of a lock's duration after which it is renewed."""
+LEASE_PART: Final = 0.8
+"""The part of a lock's duration for which a serial job may run. The rest is the time to end it."""
 
 _OFFSET: Final = itemgetter(0)
 _START: Final = int(AcknowledgeType.START)
@@ -42,8 +45,9 @@ class Lot:
 
     __slots__ = (
         "caution", "damage", "failures", "finished", "gone", "in_flight", "is_pressing", "is_reserved",
-        "key", "lock_s", "locked_until", "lost", "offsets", "open", "received_at", "records", "refused", "renew_at",
-        "renew_until", "renewals", "started", "taken", "topic_partition", "unrenewable", "unrenewed", "unsent", "width",
+        "key", "leases", "lock_s", "locked_until", "lost", "offsets", "open", "received_at", "records", "refused",
+        "renew_at", "renew_until", "renewals", "started", "taken", "topic_partition", "unrenewable", "unrenewed",
+        "unsent", "width",
     )  # fmt: skip
 
     def __init__(
@@ -81,6 +85,8 @@ class Lot:
         self.lock_s = lock_s
         self.locked_until = now + lock_s
         """An upper bound: the broker has started the lock before it responded."""
+        self.leases: dict[int, float] = {}
+        """For each serial record, a lower bound: until then, no other member gets a record of its key."""
         self.renew_at = now + lock_s * RENEWED_AT
         self.renew_until = inf
         self.unrenewed: dict[int, int] = {}
@@ -108,6 +114,23 @@ class Lot:
     def holds(self, offset: int, now: float) -> bool:
         """False if the member knows that it has lost the record."""
         return self.lost is None and offset not in self.gone and (self.renewals > 0 or now < self.locked_until)
+
+    def begin_leases(self, asked_at: float) -> None:
+        """A lease counts from the request, because no broker can have begun the lock earlier."""
+        serial = [each.offset for each in self.records if each.headers and is_serial(each.headers)]
+        if serial:
+            self.leases = dict.fromkeys(serial, asked_at + self.lock_s * LEASE_PART)
+            self.renew_at = asked_at + self.lock_s * RENEWED_AT
+            self.caution = max(self.caution, Caution.ANNOUNCE)  # a verdict in flight may have ended this delivery
+
+    def renew_leases(self, offsets: Collection[int], asked_at: float) -> None:
+        """The broker has confirmed a renewal."""
+        for offset in self.leases.keys() & offsets:
+            self.leases[offset] = asked_at + self.lock_s * LEASE_PART
+
+    def may_start(self, offset: int, now: float) -> bool:
+        """A serial job needs enough of its lease to renew it."""
+        return self.holds(offset, now) and now + self.lock_s * RENEWED_AT < self.leases.get(offset, inf)
 
     def fill(self, row: ShareFetchPartitionResponse, *, check_crcs: bool) -> None:
         """Decode the acquired records. An offset without a record is acknowledged as a gap. One whose batch is damaged

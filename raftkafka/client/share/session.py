@@ -91,6 +91,7 @@ class ShareSession:
         self._in_flight: list[Sent] = []
         self._failures = 0
         self._acknowledge_at = inf
+        self._fetched_at = -inf
 
     # Requests
 
@@ -110,13 +111,13 @@ class ShareSession:
         if not self.can_send(now):
             return min(due, self.not_before) if now < self.not_before else due
         if self._epoch == OPEN_EPOCH and (ask.records or has_news):
-            self._fetch(Ask() if has_news else ask, {}, reserves=reserves)
+            self._fetch(Ask() if has_news else ask, {}, now, reserves=reserves)
             ask = Ask()
         if has_news or self.fetch is not None:
             self._send_news(now, will_fetch=ask.records > 0, is_urgent=is_urgent, ends_fetch=wish.withdraws)
         if ask.records:
             may_carry = holdings.has_unsent and not (is_urgent or holdings.is_pressing)
-            self._fetch(ask, holdings.take_acknowledgements() if may_carry else {}, reserves=reserves)
+            self._fetch(ask, holdings.take_acknowledgements() if may_carry else {}, now, reserves=reserves)
         if not holdings.has_unsent:
             self._acknowledge_at = inf
         # What is overdue waits for a response.
@@ -136,14 +137,14 @@ class ShareSession:
         elif self.asked and self.fetch is not None and is_free and (ends_fetch or (is_urgent and self.fetch.parcels)):
             self._acknowledge({})
 
-    def _fetch(self, ask: Ask, parcels: Parcels, *, reserves: bool) -> None:
+    def _fetch(self, ask: Ask, parcels: Parcels, now: float, *, reserves: bool) -> None:
         settings, partitions, known = self._surroundings.settings, self.partitions, self._known
         added = () if known is partitions else [key for key in partitions if key not in known and key not in parcels]
         # An acknowledgement adds its partition to the session.
         gone = [
             key for key in dict.fromkeys([*parcels, *(() if known is partitions else known)]) if key not in partitions
         ]
-        self._known = partitions
+        self._known, self._fetched_at = partitions, now
         request = ShareFetch(
             group_id=settings.group_id,
             member_id=self._surroundings.member_id,
@@ -249,6 +250,7 @@ class ShareSession:
             elif row.acquired:
                 lot = Lot(key, name, lock_s, now, is_reserved=is_reserved)
                 lot.fill(row, check_crcs=settings.check_crcs)
+                lot.begin_leases(self._fetched_at)
                 if lot.damage is not None:
                     _log.error("%s: releasing records that cannot be read: %s", name, lot.damage)
                 lots.append(lot)

@@ -19,7 +19,7 @@ from typing import Final, cast
 from raftkafka.client.connection.router import Router
 from raftkafka.client.handlers import HandlerThreads, complete, in_own_context, is_async
 from raftkafka.client.outputs import Outputs
-from raftkafka.client.retry_later import RetryLater, verdict_in
+from raftkafka.client.retry_later import Requeue, RetryLater, verdict_in
 from raftkafka.client.retry_origin import at_origin
 from raftkafka.client.share.errors import AcknowledgementFailure
 from raftkafka.client.share.failure_log import Describe, FailureLog
@@ -174,6 +174,9 @@ class Workers:
         self.error = self.error or self._fetcher.error
         while jobs.deadlines.overdue:
             self._interrupt(jobs.deadlines.overdue.pop())
+        while jobs.deadlines.lapsed:
+            self._failures.lapsed(job := jobs.deadlines.lapsed.pop())
+            self._cancel(job)
         while jobs.deadlines.detached:
             self._detach(jobs.deadlines.detached.pop())
         if jobs.needs_rules:
@@ -188,8 +191,11 @@ class Workers:
     def _interrupt(self, job: Job) -> None:
         self._failures.overdue(job, self._jobs.deadlines.hold_s(job))
         if job.is_cancelled:
-            self._jobs.running[job].cancel()
-            self._loop.call_later(0 if self._threads else GRACE_S, self._check_ended, job)
+            self._cancel(job)
+
+    def _cancel(self, job: Job) -> None:
+        self._jobs.running[job].cancel()
+        self._loop.call_later(0 if self._threads else GRACE_S, self._check_ended, job)
 
     def _detach(self, job: Job) -> None:
         text = "%s: the overdue handler of offset %d still runs, and no longer counts toward the concurrency"
@@ -224,7 +230,7 @@ class Workers:
                 while True:
                     record = at_origin(self._group, job.record) if job.record.headers else job.record
                     try:
-                        if not (record.headers and self._later.is_for_other_group(record)):
+                        if not record.headers or self._later.may_run(job.record, record):
                             await in_own_context(complete(handler(record) if handler else self._in_thread(job, record)))
                     except (RetryLater, ExceptionGroup) as error:
                         await self._retry_later(job, record, error, outputs)
@@ -273,6 +279,9 @@ class Workers:
         await confirm_outputs(outputs)
         if job.is_released:
             raise retry
+        if isinstance(retry, Requeue):
+            await self._later.requeue(record)
+            return
         await self._later.schedule(record, retry)
         self._failures.retried(job, retry)
 

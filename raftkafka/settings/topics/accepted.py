@@ -12,6 +12,7 @@ from typing import Final, Generic, TypeVar
 from raftkafka.model.api.configs import ConfigType
 from raftkafka.model.frozen import frozen
 from raftkafka.model.queues import group_item, groups_in
+from raftkafka.model.rates import RATE_FORM, rate_in
 from raftkafka.model.topics import why_illegal
 
 INT32_MAX: Final = (1 << 31) - 1
@@ -106,6 +107,10 @@ def _groups(value: str) -> str | None:
     return None if fits else "expected group ids between commas, with %25 for '%', %2C for ',' and %20 for a space"
 
 
+def _rate(value: str) -> str | None:
+    return None if not value or rate_in(value) else f"expected {RATE_FORM}"
+
+
 def _topic_name(value: str) -> str | None:
     return why_illegal(value) if value else None
 
@@ -119,6 +124,7 @@ RATIO: Final = Accepted(kind=ConfigType.DOUBLE, check=_ratio, read=float)
 CLEANUP_POLICY: Final = Accepted(kind=ConfigType.LIST, check=_cleanup_policy, read=str)
 REPLICAS: Final = Accepted(kind=ConfigType.LIST, check=_replicas, read=str, chars_max=LIST_CHARS_MAX)
 GROUPS: Final = Accepted(kind=ConfigType.LIST, check=_groups, read=str, chars_max=LIST_CHARS_MAX)
+RATE: Final = Accepted(kind=ConfigType.STRING, check=_rate, read=str)
 TEXT: Final = Accepted(kind=ConfigType.STRING, check=lambda _: None, read=str)
 VERSION: Final = Accepted(kind=ConfigType.STRING, check=_version, read=str)
 TOPIC_NAME: Final = Accepted(kind=ConfigType.STRING, check=_topic_name, read=str)

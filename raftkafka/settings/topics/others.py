@@ -5,9 +5,20 @@ from __future__ import annotations
 from typing import Final
 
 from raftkafka.model.frozen import frozen
-from raftkafka.model.queues import APPLICATION_CONFIG
+from raftkafka.model.queues import APPLICATION_CONFIG, KEYS_CONFIG, RATE_CONFIG
 from raftkafka.model.tiers import TIERED_CONFIG
-from raftkafka.settings.topics.accepted import BOOLEAN, INT64_MAX, REPLICAS, TEXT, VERSION, int32, int64, one_of, only
+from raftkafka.settings.topics.accepted import (
+    BOOLEAN,
+    INT64_MAX,
+    RATE,
+    REPLICAS,
+    TEXT,
+    VERSION,
+    int32,
+    int64,
+    one_of,
+    only,
+)
 from raftkafka.settings.topics.declaration import BrokerKey, ignored, typed, untyped
 from raftkafka.settings.topics.logs import LogValues
 
@@ -67,6 +78,8 @@ UNTYPED: Final = (
         meaning="allow share groups to write their dead letters to this topic",
     ),
     untyped(APPLICATION_CONFIG, TEXT, default="", meaning="the application whose tasks use this topic as a queue"),
+    untyped(KEYS_CONFIG, BOOLEAN, default=False, meaning="share groups obey the headers `serial` and `unique`"),
+    untyped(RATE_CONFIG, RATE, default="", meaning="the most records that each share group gets, such as `10/s`"),
     untyped(TIERED_CONFIG, BOOLEAN, default=False, meaning="upload closed segments to the object store"),
     untyped("remote.log.copy.disable", BOOLEAN, default=False, meaning="pause uploads and local retention"),
     untyped("remote.log.delete.on.disable", BOOLEAN, default=False, meaning="allow switching tiering off"),

@@ -28,6 +28,8 @@ READ_ELSEWHERE = {
     "leader.replication.throttled.replicas": "broker/fetch/throttle.py",
     "min.insync.replicas": "broker/replication/reconciler.py",
     "remote.log.delete.on.disable": "metadata/applying/configs.py",
+    "share.delivery.rate": "model/queues.py",
+    "share.keys.enable": "model/queues.py",
     "tasks.application": "model/queues.py",
     "unclean.leader.election.enable": "metadata/election.py",
 }

@@ -13,7 +13,7 @@ from raftkafka.metadata.topic_configs import why_invalid
 from raftkafka.model.api.configs import ConfigSource as Source
 from raftkafka.model.api.configs import ConfigType
 from raftkafka.model.ids import NodeId
-from raftkafka.model.queues import APPLICATION_CONFIG, GROUPS_CONFIG
+from raftkafka.model.queues import QUEUE_CONFIGS
 from raftkafka.model.schedules import TARGET_CONFIG
 from raftkafka.settings.dynamic import DYNAMIC
 from raftkafka.settings.keys import BY_NAME
@@ -85,7 +85,7 @@ def test_every_topic_config_has_a_value_that_the_topic_could_be_given(world):
     world.start_brokers(1)
     world.create("t", 1)
     configs = described(ConfigView(settings=Settings(), image=world.store.image))
-    assert TOPIC_CONFIGS.keys() - configs.keys() == {TARGET_CONFIG, GROUPS_CONFIG, APPLICATION_CONFIG}
+    assert TOPIC_CONFIGS.keys() - configs.keys() == {TARGET_CONFIG, *QUEUE_CONFIGS}
     assert (configs["remote.storage.enable"].value, configs["local.retention.ms"].value) == ("false", "-2")
     assert [why for each in configs.values() if (why := why_invalid(each.name, each.value))] == []
     assert all(each.config_type is not ConfigType.UNKNOWN for each in configs.values())

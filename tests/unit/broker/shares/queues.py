@@ -41,12 +41,14 @@ class SharedQueue:
     def __init__(self, replica: LoneReplica, *, is_queue: bool = True, **configs) -> None:
         self.replica, self.key = replica, replica.topic_partition
         self.settings = ShareGroupSettings(**{"auto_offset_reset": "earliest"} | configs)
+        self.topic = None
         self.coordinator = Coordinator(self.key)
         self.context = ShareContext(
             link=self.coordinator,
             clock=SimpleNamespace(now_ms=lambda: NOW_MS),
             timers=Timers(lambda _: self.share.time_is_up()),
             settings_of=lambda _: self.settings,
+            topic_of=lambda _: self.topic,
             write_dead_letters=lambda _: asyncio.Event().wait(),
             loop_time=asyncio.get_running_loop().time,
             counts=Outcomes(),
