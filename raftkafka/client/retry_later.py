@@ -9,7 +9,7 @@ from raftkafka.client.retry_header import ATTEMPTS_MAX, RETRY_HEADER, RetryMark
 from raftkafka.client.share.errors import RejectRecord
 from raftkafka.client.types import Headers, ShareRecord, WallClock
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.job_keys import is_serial
+from raftkafka.model.job_keys import SINCE_HEADER, UNIQUE_HEADER, is_serial
 
 ATTEMPTS: Final = 10
 
@@ -74,6 +74,6 @@ def _cause_of(retry: RetryLater) -> str:
 
 
 def headers_of_copy(record: ShareRecord, topic: str, group: str) -> Headers:
-    """The headers of the copy that `group` will get in `topic`."""
-    others = [each for each in record.headers if each[0] != RETRY_HEADER]
+    """The headers of the copy that `group` will get in `topic`. It is not unique, or its own first run would replace it."""
+    others = [each for each in record.headers if each[0] not in (RETRY_HEADER, UNIQUE_HEADER, SINCE_HEADER)]
     return (*others, RetryMark(record.attempt, topic, group).header())

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from functools import partial, update_wrapper
-from inspect import isasyncgenfunction, isfunction, isgeneratorfunction, signature, unwrap
+from inspect import BoundArguments, isasyncgenfunction, isfunction, isgeneratorfunction, signature, unwrap
 from operator import methodcaller
 from types import FunctionType
 from typing import Any, Generic, NamedTuple, ParamSpec, Protocol, Self, TypedDict, TypeVar, Unpack, cast, overload
@@ -21,6 +21,7 @@ from raftkafka.tasks.diversions import DIVERSIONS
 from raftkafka.tasks.job import Enqueued, Job
 from raftkafka.tasks.limits import limits_of, seconds_of
 from raftkafka.tasks.registry import REGISTRY, Entry, path_of
+from raftkafka.tasks.rules import rules_of, unique_of
 from raftkafka.tasks.sending import ENQUEUE_TIMEOUT_S, Sending, new_call
 from raftkafka.tasks.storing import run_and_store
 
@@ -34,6 +35,10 @@ class _Options(NamedTuple):
     delay: Delay | None = None
     at: datetime | None = None
     enqueue_timeout: float = ENQUEUE_TIMEOUT_S
+    unique: str | None = None
+
+
+_Job = tuple[Call, BoundArguments]
 
 
 class Task(Generic[_P, _R]):
@@ -67,11 +72,17 @@ class Task(Generic[_P, _R]):
         return methodcaller("using", **self._options._asdict()), (self._base,)
 
     def using(
-        self, *, delay: Delay | None = None, at: datetime | None = None, enqueue_timeout: Delay | None = None
+        self,
+        *,
+        delay: Delay | None = None,
+        at: datetime | None = None,
+        enqueue_timeout: Delay | None = None,
+        unique: str | None = None,
     ) -> Self:
         """A copy whose jobs are due `delay` (a timedelta, or seconds) after their `enqueue`, or `at` an aware datetime.
 
-        `enqueue_timeout` limits the wait for the cluster, which is 15 s by default. What is left out stays as it is.
+        `enqueue_timeout` limits the wait for the cluster, which is 15 s by default. The task's jobs with the same
+        `unique` key that wait together lead to one run. What is left out stays as it is.
         """
         options = self._options
         if delay is not None or at is not None:
@@ -79,6 +90,11 @@ class Task(Generic[_P, _R]):
             options = options._replace(delay=delay, at=at)
         if enqueue_timeout is not None:
             options = options._replace(enqueue_timeout=seconds_of("enqueue_timeout", enqueue_timeout))
+        if unique is not None:
+            unique_of(self.name, unique)
+            if self._entry.stores_results:
+                raise ValueError("a task with result=True cannot be unique: a job that another replaces has no result")
+            options = options._replace(unique=unique)
         changed = object.__new__(type(self))
         changed.__dict__.update(self.__dict__, _options=options, _base=self._base or self)
         return changed
@@ -89,7 +105,8 @@ class Task(Generic[_P, _R]):
         Raises:
             TypeError: the arguments do not fit the function, or are not JSON.
             ValueError: the task's name does not identify its function.
-            ConfigurationError: the queue belongs to another application, or this one needs a name.
+            ConfigurationError: the queue belongs to another application, this one needs a name, or the queue cannot
+                provide `serial`, `unique` or `rate`.
             RaftKafkaError: as from `BlockingProducer.send_and_wait`. After a timeout, the job may still be stored.
         """
         return self._sending([self._call(args, kwargs)]).wait()[0]
@@ -113,7 +130,7 @@ class Task(Generic[_P, _R]):
         """The job with this id in the task's queue."""
         return Job(job_id, self.queue)
 
-    def _calls(self, arguments: Iterable[object]) -> list[Call]:
+    def _calls(self, arguments: Iterable[object]) -> list[_Job]:
         calls = []
         for each in arguments:
             if not isinstance(each, tuple) and type(each) is not dict:
@@ -121,17 +138,22 @@ class Task(Generic[_P, _R]):
             calls.append(self._call(tuple(each), {}) if isinstance(each, tuple) else self._call((), each))
         return calls
 
-    def _call(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Call:
+    def _call(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> _Job:
         try:
-            self._signature.bind(*args, **kwargs)
+            bound = self._signature.bind(*args, **kwargs)
         except TypeError as error:
             raise TypeError(f"the arguments do not fit task {self.name}: {error}") from None
         self._entry.check_name(stays_here=bool(DIVERSIONS))
-        return new_call(self.name, args, kwargs, self._entry.application)
+        return new_call(self.name, args, kwargs, self._entry.application), bound
 
-    def _sending(self, calls: Sequence[Call]) -> Sending:
-        delay, at, timeout_s = self._options
-        return Sending(calls, self.queue, delay=delay, at=at, timeout_s=timeout_s)
+    def _sending(self, jobs: Sequence[_Job]) -> Sending:
+        (delay, at, timeout_s, unique), rules = self._options, self._entry.rules
+        if unique is not None:
+            rules = rules._replace(unique=unique_of(self.name, unique))
+        if rules.rate is not None:
+            REGISTRY.rate_of(self._entry.topic)
+        calls, keys = [call for call, _ in jobs], [rules.key_in(bound) for _, bound in jobs]
+        return Sending(calls, self.queue, delay=delay, at=at, timeout_s=timeout_s, rules=rules, keys=keys)
 
 
 class _Decorator(Protocol):
@@ -144,7 +166,8 @@ class TaskOptions(TypedDict, total=False):
     `retries`: how often a job that raises is tried again. `backoff`: the longest wait before the first retry, which then
     doubles. `timeout`: after this time, an attempt is ended and has failed. `cron`: an expression such as "30 2 * * *",
     at whose times in the time `zone` (default UTC) a job without arguments is enqueued. `result`: the value that
-    the task returns is stored for `Job.result`.
+    the task returns is stored for `Job.result`. `serial`: the name of a parameter; the jobs that have the same value in it
+    run one at a time, and in order. `rate`: the most jobs that all workers together get from the queue, such as "10/s".
     """
 
     retries: int | None
@@ -153,6 +176,8 @@ class TaskOptions(TypedDict, total=False):
     cron: str | None
     zone: str | None
     result: bool
+    serial: str | None
+    rate: str | None
 
 
 @overload
@@ -196,6 +221,13 @@ def task(
     entry = Entry(
         name or path_of(function), function, queue=queue, module=function.__module__, limits=limits, cron=cron
     )
+    entry.rules = rules_of(signature(function, follow_wrapped=False), queue, options.get("serial"), options.get("rate"))
+    if entry.rules.serial is not None and limits.retries is not None:
+        raise ValueError(
+            "a serial job keeps its place, so it is retried with the group's back-off: leave out retries and backoff"
+        )
+    if entry.rules.serial is not None and cron is not None:
+        raise ValueError("a task with cron has no arguments, so it cannot be serial")
     if type(stores_result := options.get("result", False)) is not bool:
         raise TypeError(f"result must be True or False, not {stores_result!r}")
     if stores_result:

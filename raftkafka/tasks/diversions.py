@@ -8,12 +8,14 @@ from typing import TYPE_CHECKING, Final, Protocol
 if TYPE_CHECKING:
     from raftkafka.client.jobs.states import Cancellation
     from raftkafka.client.producer.due_times import Delay
-    from raftkafka.client.types import RecordMetadata
+    from raftkafka.client.types import Headers, RecordMetadata
     from raftkafka.tasks.reports import Report
 
 
 class Diversion(Protocol):
-    def _add(self, topic: str, value: bytes, delay: Delay | None, at: datetime | None, /) -> RecordMetadata: ...
+    def _add(
+        self, topic: str, value: bytes, delay: Delay | None, at: datetime | None, headers: Headers, /
+    ) -> RecordMetadata: ...
 
     def _store(self, topic: str, job_id: str, result: bytes, /) -> None: ...
 

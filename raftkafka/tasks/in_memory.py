@@ -14,6 +14,7 @@ from functools import partial
 from heapq import heapify, heappop, heappush
 from inspect import iscoroutine
 from itertools import count, islice, takewhile
+from math import ceil
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
 
 from raftkafka.client.handlers import HandlerThreads, complete, without_stop_iteration
@@ -23,6 +24,8 @@ from raftkafka.client.producer.due_times import Delay, due_ms_of
 from raftkafka.client.retry_later import RetryLater, check_attempts, headers_of_copy, verdict_in
 from raftkafka.client.share.verdicts import failure_of
 from raftkafka.client.types import Headers, RecordMetadata, ShareRecord, WallClock
+from raftkafka.model.job_keys import UNIQUE_HEADER, is_serial
+from raftkafka.model.rates import rate_in
 from raftkafka.tasks.diversions import DIVERSIONS
 from raftkafka.tasks.registry import REGISTRY
 from raftkafka.tasks.running import run_job, time_limit
@@ -60,6 +63,11 @@ class InMemoryQueue:
         """By topic and id."""
         self._unwanted: set[tuple[str, str]] = set()
         """The jobs that were cancelled while they ran."""
+        self._started_below: dict[tuple[str, bytes], int] = {}
+        """For each topic and unique key, the next offset at the latest start."""
+        self._free_ms: dict[str, float] = {}
+        """For each topic with a rate, the first time that no job has taken. `_slotted` has the offsets that have one."""
+        self._slotted: set[int] = set()
 
     def __enter__(self) -> Self:
         DIVERSIONS.append(self)
@@ -75,7 +83,11 @@ class InMemoryQueue:
     @property
     def jobs(self) -> list[WaitingJob]:
         """The jobs that wait, in the order in which they will run."""
-        calls = [(call_in(record.value), max(0, due_ms - self._now_ms)) for due_ms, _, record in sorted(self._waiting)]
+        needed: dict[object, tuple[int, ShareRecord]] = {}
+        for due_ms, offset, record in sorted(self._waiting):
+            if not self._is_needless(record):
+                needed.setdefault(_unique_of(record) or offset, (due_ms, record))
+        calls = [(call_in(record.value), max(0, due_ms - self._now_ms)) for due_ms, record in needed.values()]
         return [
             WaitingJob(call.task, list(call.args), dict(call.kwargs), timedelta(milliseconds=left_ms))
             for call, left_ms in calls
@@ -91,7 +103,7 @@ class InMemoryQueue:
         """
         for record in self._due(advance):
             with self, self._retrying(record):
-                result = run_job(record, _in_own_thread)
+                result = run_job(_unlocked(record), _in_own_thread)
                 if iscoroutine(result):
                     asyncio.run(complete(result))
 
@@ -100,7 +112,7 @@ class InMemoryQueue:
         for record in self._due(advance):
             with self, self._retrying(record):
                 await complete(
-                    await asyncio.to_thread(without_stop_iteration, partial(run_job, record, _in_own_thread))
+                    await asyncio.to_thread(without_stop_iteration, partial(run_job, _unlocked(record), _in_own_thread))
                 )
 
     def _add(
@@ -112,7 +124,7 @@ class InMemoryQueue:
         offset = next(self._offsets)
         record = ShareRecord(topic, 0, offset, due_ms, None, value, headers, 1)
         heappush(self._waiting, (due_ms, offset, record))
-        call, state = call_in(value), JobState.RETRYING if headers else JobState.WAITING
+        call, state = call_in(value), JobState.RETRYING if record.attempt > 1 else JobState.WAITING
         self._reports[topic, call.id] = Report(call, topic, state, record.attempt - 1, due_ms)
         return RecordMetadata(topic, 0, offset, self._now_ms)
 
@@ -132,6 +144,10 @@ class InMemoryQueue:
             return Cancellation.UNKNOWN
         if report.state is JobState.DONE:
             return Cancellation.ENDED
+        if any(
+            _key_of(each) == key and _unique_of(each) for due_ms, _, each in self._waiting if due_ms <= self._now_ms
+        ):
+            return Cancellation.UNKNOWN
         if report.state is JobState.RUNNING:
             self._unwanted.add(key)
             return Cancellation.RUNNING
@@ -155,13 +171,33 @@ class InMemoryQueue:
                 self._add(entry.topic, entry.call_at(tick).encoded(), None, datetime.fromtimestamp(tick, UTC))
         self._ticked_ms = max(self._ticked_ms, end_ms)
         for _ in range(JOBS_MAX):
-            if not self._waiting or self._waiting[0][0] > end_ms:
+            if (record := self._next(end_ms)) is None:
                 self._now_ms = end_ms
                 return
-            due_ms, _, record = heappop(self._waiting)
-            self._now_ms = max(self._now_ms, due_ms)
+            if (unique := _unique_of(record)) is not None:
+                self._started_below[unique] = next(self._offsets)
             yield record
         raise RuntimeError(f"the queue still has due jobs after {JOBS_MAX} of them have run")
+
+    def _next(self, end_ms: int) -> ShareRecord | None:
+        while self._waiting and self._waiting[0][0] <= end_ms:
+            due_ms, offset, record = heappop(self._waiting)
+            self._now_ms = max(self._now_ms, due_ms)
+            if self._is_needless(record):
+                self._update(_key_of(record), state=JobState.DONE)
+            elif offset in self._slotted or (rate := rate_in(REGISTRY.rate_of(record.topic) or "")) is None:
+                self._slotted.discard(offset)
+                return record
+            else:
+                slot_ms = max(self._now_ms, self._free_ms.get(record.topic, 0))
+                self._free_ms[record.topic] = slot_ms + 1000 * rate.seconds / rate.records
+                self._slotted.add(offset)
+                heappush(self._waiting, (ceil(slot_ms), offset, record))
+        return None
+
+    def _is_needless(self, record: ShareRecord) -> bool:
+        unique = _unique_of(record)
+        return unique is not None and record.offset < self._started_below.get(unique, 0)
 
     @contextmanager
     def _retrying(self, record: ShareRecord) -> Iterator[None]:
@@ -187,6 +223,16 @@ class InMemoryQueue:
 
 def _key_of(record: ShareRecord) -> tuple[str, str]:
     return record.topic, call_in(record.value).id
+
+
+def _unique_of(record: ShareRecord) -> tuple[str, bytes] | None:
+    unique = dict(record.headers).get(UNIQUE_HEADER)
+    return None if unique is None else (record.topic, unique)
+
+
+def _unlocked(record: ShareRecord) -> ShareRecord:
+    """No lock can end here, so a serial job runs in the test's thread."""
+    return record._replace(headers=()) if is_serial(record.headers) else record
 
 
 async def _in_own_thread(record: ShareRecord, timeout_s: float | None) -> None:

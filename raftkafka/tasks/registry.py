@@ -17,6 +17,7 @@ from raftkafka.model.errors import ConfigurationError
 from raftkafka.tasks.application import application_of, import_name
 from raftkafka.tasks.cron import Cron
 from raftkafka.tasks.limits import Limits
+from raftkafka.tasks.rules import NO_RULES, configs_for
 
 
 class Entry:
@@ -46,6 +47,7 @@ class Entry:
         self.run = run or (lambda call, _: function(*call.args, **call.kwargs))
         self.limits = limits or Limits()
         self.cron = cron
+        self.rules = NO_RULES
         self.stores_results = False
         self.is_named = True
         """Whether the name means this function in every process."""
@@ -121,6 +123,19 @@ class Registry:
     def periodic(self, topic: str | None = None) -> dict[Entry, Cron]:
         """Those of one queue's topic, or of all."""
         return {each: each.cron for each in self if each.cron is not None and topic in (None, each.topic)}
+
+    def rate_of(self, topic: str) -> str | None:
+        """The rate of a queue's topic. Raises ConfigurationError if its tasks disagree."""
+        rates = {each.rules.rate: each.name for each in self if each.topic == topic and each.rules.rate is not None}
+        if len(rates) > 1:
+            given = " and ".join([f"{name} has {rate}" for rate, name in rates.items()])
+            raise ConfigurationError(f"the tasks of {topic} share one rate, but {given}")
+        return next(iter(rates), None)
+
+    def configs_of(self, topic: str) -> dict[str, str]:
+        """What the tasks of a queue need of its topic. Raises as `rate_of`."""
+        self.rate_of(topic)
+        return configs_for([each.rules for each in self if each.topic == topic])
 
     def longest_timeout_s(self, topics: Collection[str]) -> float:
         return max([each.limits.timeout_s or 0 for each in self if each.topic in topics], default=0)

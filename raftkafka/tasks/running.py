@@ -17,11 +17,13 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from raftkafka.client.jobs.calls import Call, call_in
-from raftkafka.client.retry_later import RetryLater, verdict_in
+from raftkafka.client.retry_later import Requeue, RetryLater, verdict_in
+from raftkafka.client.retry_origin import ORIGIN_HEADER
 from raftkafka.client.share.errors import RejectRecord
 from raftkafka.client.share.failure_log import shortened
 from raftkafka.client.share.verdicts import failure_of
 from raftkafka.client.types import ShareRecord
+from raftkafka.model.job_keys import is_serial
 from raftkafka.model.topics import NAME_MAX_CHARS
 from raftkafka.tasks.registry import REGISTRY, Entry
 
@@ -63,14 +65,15 @@ Isolate = Callable[[ShareRecord, float | None], Awaitable[None]]
 def run_job(record: ShareRecord, isolate: Isolate | None = None, gate: Gate | None = None) -> object:
     """The handler of a worker for tasks. It runs in a thread, and returns the work of an async task to the event loop.
 
-    A thread cannot be ended, so a plain task with a timeout is passed to `isolate`.
+    A thread cannot be ended, so a plain job that is serial or has a timeout is passed to `isolate`.
     """
     call = call_in(record.value)
     if not (gate is None or gate.is_open(record.topic, call.id) or gate.admits_in_thread(record, call.id)):
         return None
     attempt = _Attempt(record, call)
     entry, timeout_s = attempt.entry, attempt.entry.limits.timeout_s
-    if timeout_s is not None and isolate is not None and not iscoroutinefunction(entry.function):
+    must_end = timeout_s is not None or (record.headers and is_serial(record.headers))
+    if must_end and isolate is not None and not iscoroutinefunction(entry.function):
         return attempt.finish(isolate(record, timeout_s), None)
     with attempt:
         result = entry.run(attempt.call, record.topic)
@@ -106,7 +109,7 @@ class _Attempt:
     """Within its block, the job is the current one, and its failure follows the task's limits.
 
     Raises:
-        RetryLater: the job is for another worker.
+        RetryLater: the job is for another worker, or is a copy that must pass the rate of its queue.
     """
 
     def __init__(self, record: ShareRecord, call: Call) -> None:
@@ -117,6 +120,8 @@ class _Attempt:
         if call.application not in (None, entry.application):
             other = str(call.application)[:NAME_MAX_CHARS]
             raise self._for_another_worker(f"belongs to the application {entry.application!r}, and not to {other!r}")
+        if record.headers and ORIGIN_HEADER in dict(record.headers) and REGISTRY.rate_of(record.topic):
+            raise Requeue
         self.entry = entry
 
     async def finish(self, work: Awaitable[object], timeout_s: float | None) -> object:

@@ -1,6 +1,6 @@
 """Sends jobs to their queue in the cluster, or to the `InMemoryQueue` of a test. Layer 5.
 
-Invariant: a job is sent only to a queue that this process has opened, so that its topic keeps it.
+Invariant: a job is sent only to a queue that this process has opened, so that its topic keeps it and obeys its rules.
 """
 
 from __future__ import annotations
@@ -20,11 +20,12 @@ from raftkafka.client.jobs.ids import new_id
 from raftkafka.client.producer.blocking import BlockingProducer
 from raftkafka.client.producer.due_times import Delay
 from raftkafka.client.producer.receipt import Receipt
-from raftkafka.client.types import RecordMetadata
+from raftkafka.client.types import Headers, RecordMetadata, TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.tasks.connection import client_settings, shared_producer
 from raftkafka.tasks.diversions import DIVERSIONS
 from raftkafka.tasks.job import Enqueued
+from raftkafka.tasks.rules import KEYED_PARTITION, NO_RULES, Rules, configs_for
 
 ENQUEUE_TIMEOUT_S: Final = 15.0
 """It outlasts a failover, and ends before a web server gives its request up."""
@@ -41,7 +42,7 @@ class _Opening(NamedTuple):
     until: float
 
 
-_openings: Final[WeakKeyDictionary[BlockingProducer, dict[tuple[str, str, float], _Opening]]] = WeakKeyDictionary()
+_openings: Final[WeakKeyDictionary[BlockingProducer, dict[tuple[object, ...], _Opening]]] = WeakKeyDictionary()
 
 
 def new_call(task: str, args: Sequence[Any], kwargs: Mapping[str, Any], application: str) -> Call:
@@ -63,6 +64,8 @@ class Sending:
         delay: Delay | None = None,
         at: datetime | None = None,
         timeout_s: float = ENQUEUE_TIMEOUT_S,
+        rules: Rules = NO_RULES,
+        keys: Sequence[bytes | None] = (),
     ) -> None:
         self._topic = topic_of(queue)
         self._calls = calls
@@ -70,6 +73,9 @@ class Sending:
         self._delay = delay
         self._at = at
         self._timeout_s = timeout_s
+        self._rules = rules
+        self._keys = keys or [None] * len(calls)
+        self._headers: Headers = rules.headers()
         self._enqueued: list[Enqueued] = []
 
     def wait(self) -> list[Enqueued]:
@@ -92,12 +98,18 @@ class Sending:
     def _futures(self) -> Iterator[Future[Any]]:
         """The caller waits for each before it takes the next."""
         if DIVERSIONS:
-            stored = [DIVERSIONS[-1]._add(self._topic, each, self._delay, self._at) for each in self._values]
+            stored = [
+                DIVERSIONS[-1]._add(self._topic, each, self._delay, self._at, self._headers) for each in self._values
+            ]
         else:
             producer, stored = shared_producer(), []
             if self._calls:
-                yield (opening := _opening(producer, self._topic, self._calls[0].application or "", self._timeout_s))
+                application = self._calls[0].application or ""
+                yield (opening := _opening(producer, self._topic, application, self._timeout_s, self._rules))
                 opening.result()
+                if self._rules.unique is not None and not (self._delay is None and self._at is None):
+                    yield (asking := producer._run_beside(partial(self._note_end, client_settings())))
+                    asking.result()
             for flight in self._flights():
                 for sent in [self._send(producer, each) for each in flight]:
                     yield sent
@@ -107,10 +119,20 @@ class Sending:
             for call, each in zip(self._calls, stored, strict=True)
         ]
 
+    async def _note_end(self, settings: dict[str, Any]) -> None:
+        """With the queue's present end, its leader can tell whether another job has started after this enqueue."""
+        from raftkafka.client.admin.admin import Admin
+        from raftkafka.model.api.offsets import LATEST
+
+        place = TopicPartition(self._topic, KEYED_PARTITION)
+        async with Admin(default_api_timeout_ms=round(self._timeout_s * 1000), **settings) as admin:
+            self._headers = self._rules.headers((await admin.list_offsets({place: LATEST}))[place].offset)
+
     def _send(self, producer: BlockingProducer, index: int) -> Future[RecordMetadata]:
         """The public `send` has no timeout, neither for a full buffer nor in a process of a pool."""
-        given = (None, self._values[index], self._calls[index].enqueued_ms, (), self._delay, self._at)
-        return producer._send(self._topic, None, given, self._timeout_s)
+        time_ms, partition = self._calls[index].enqueued_ms, KEYED_PARTITION if self._headers else None
+        given = (self._keys[index], self._values[index], time_ms, self._headers, self._delay, self._at)
+        return producer._send(self._topic, partition, given, self._timeout_s)
 
     def _flights(self) -> Iterator[range]:
         """A send that finds the producer's buffer full would block, also on an event loop and beyond the timeout."""
@@ -127,9 +149,10 @@ class Sending:
         return ApiError(ErrorCode.REQUEST_TIMED_OUT, text)
 
 
-def _opening(producer: BlockingProducer, topic: str, application: str, timeout_s: float) -> Future[None]:
+def _opening(producer: BlockingProducer, topic: str, application: str, timeout_s: float, rules: Rules) -> Future[None]:
     """All threads share one attempt. One that has failed is repeated."""
-    openings, key = _openings.setdefault(producer, {}), (topic, application, max(timeout_s, ENQUEUE_TIMEOUT_S))
+    timeout_s = max(timeout_s, ENQUEUE_TIMEOUT_S)
+    openings, key = _openings.setdefault(producer, {}), (topic, application, timeout_s, rules.is_keyed, rules.rate)
     last, now = openings.get(key), time.monotonic()
     if last is not None and now < last.until:
         is_usable = last.outcome.exception() is None if last.outcome.done() else last.pid == os.getpid()
@@ -138,22 +161,23 @@ def _opening(producer: BlockingProducer, topic: str, application: str, timeout_s
     from raftkafka.tasks.queues import check_known
 
     check_known(application, producer._bootstrap)
-    outcome = producer._run_beside(partial(_open, client_settings(), *key))
+    outcome = producer._run_beside(partial(_open, client_settings(), topic, application, timeout_s, rules))
     openings[key] = _Opening(outcome, os.getpid(), now + OPEN_FOR_S)
     return outcome
 
 
-async def _open(settings: dict[str, Any], topic: str, application: str, timeout_s: float) -> None:
+async def _open(settings: dict[str, Any], topic: str, application: str, timeout_s: float, rules: Rules) -> None:
     """After a refusal, the send either works or says what is missing. The worker reports what it cannot set up."""
     from raftkafka.client.admin.admin import Admin
     from raftkafka.model.queues import GROUPS_CONFIG
     from raftkafka.tasks.queues import Queue
 
     async with Admin(default_api_timeout_ms=round(timeout_s * 1000), **settings) as admin:
-        queue = Queue(admin, topic, DEFAULT_GROUP, application)
+        queue = Queue(admin, topic, DEFAULT_GROUP, application, configs_for([rules]))
         try:
             if not await queue.create() and (own := await queue.claim()) is not None and GROUPS_CONFIG not in own:
                 await queue.keep(own)
         except ApiError as error:
             if error.code not in (ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.CLUSTER_AUTHORIZATION_FAILED):
                 raise
+        await queue.require(replaces_rate=False)

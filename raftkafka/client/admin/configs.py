@@ -100,6 +100,15 @@ async def describe_broker(
     return described(answer)
 
 
+async def describe_at(router: Router, node_id: int, resource: ConfigResource, *, timeout_s: float) -> Described:
+    """Ask one broker what it knows of a topic's or a group's configs. Raises ApiError."""
+    broker, request = (
+        ConfigResource(ResourceType.BROKER, str(node_id)),
+        describe_request([resource], include_synonyms=False),
+    )
+    return described(await _ask_broker(router, broker, request, timeout_s))
+
+
 def is_for_one_broker(resource: ConfigResource, changes: Sequence[AlterableConfig]) -> bool:
     """Whether only the named broker can make these changes: log levels, and reloading its keystores."""
     return resource.node_id is not None and (

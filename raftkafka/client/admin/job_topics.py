@@ -59,6 +59,8 @@ class JobTopic:
         self.name = name
         self.names_group: bool | None = None
         """Whether it names the group, which then starts at its first record. None until a call has found out."""
+        self.partitions = -1
+        """How many it is created with. The default is the brokers'."""
         self._admin = admin
         self._group = group
         self._configs = {"cleanup.policy": "delete", **configs}  # the brokers may compact by default
@@ -89,7 +91,9 @@ class JobTopic:
     async def _create(self, replication_factor: int, keeping: Mapping[str, str]) -> bool:
         configs = {**self._configs, **keeping}
         try:
-            await self._admin.create_topic(self.name, replication_factor=replication_factor, configs=configs)
+            await self._admin.create_topic(
+                self.name, num_partitions=self.partitions, replication_factor=replication_factor, configs=configs
+            )
         except ApiError as error:
             if error.code is not ErrorCode.TOPIC_ALREADY_EXISTS:
                 raise

@@ -40,6 +40,7 @@ class Outcome(NamedTuple):
 _CANCELLED: Final = Outcome(Cancellation.CANCELLED)
 _ENDED: Final = Outcome(Cancellation.ENDED, "the job has ended")
 _RUNNING: Final = Outcome(Cancellation.RUNNING, "the job is running, and is not interrupted")
+_UNIQUE: Final = Outcome(Cancellation.UNKNOWN, "a unique job in its queue still runs, because it may stand for others")
 
 
 async def cancel(trail: Trail) -> Outcome:
@@ -57,11 +58,14 @@ async def cancel(trail: Trail) -> Outcome:
         async def mark(kind: Kind) -> None:
             await queue.marks.write(producer, key, Mark(kind, trail.job.place, trail.job.offset))
 
-        if trail.job.state is not JobState.CANCELLED:
+        is_unique = any(each.is_unique for each in trail.unfinished)
+        if trail.job.state is not JobState.CANCELLED and not is_unique:
             await mark(Kind.ASKED)
         if all([await _unschedule(queue, each) for each in trail.unfinished]):
             await mark(Kind.PROMISED if trail.job.attempts else Kind.REMOVED)
             return _CANCELLED
+        if is_unique:
+            return _RUNNING if _is_held(trail) else _UNIQUE
         await sleep(FRESH_S)
         outcome = await _outcome(trail)
         if outcome.cancellation and trail.unfinished:

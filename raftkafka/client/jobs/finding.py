@@ -23,6 +23,7 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.model import dead_letters
 from raftkafka.model.api.schedules import LISTED_MAX
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.queues import RATE_CONFIG
 from raftkafka.model.schedules import owner_of, schedule_of
 from raftkafka.record.iterate import Record
 
@@ -151,6 +152,8 @@ class Trail:
         topics = [schedule_of(queue.retries), queue.retries]
         if not written_ms(self.id):  # another client, or release 0.6.0, may have put a copy into the queue itself
             topics += [schedule_of(queue.topic), queue.topic]
+        elif await self._may_be_requeued():
+            topics.append(queue.topic)
         async for place, record in matches(await self._searches_in(*topics), needle_of(self.id)):
             if (found := _with_id(self.id, queue.topic, place, record)) is not None and not self._knows(found):
                 self._records.append(found)
@@ -160,6 +163,16 @@ class Trail:
             async for place, record in matches(await self._searches_in(topic), needle_of(self.id), *needles):
                 self._note_letter(place, record)
         return len(self._records) + len(self._letters) > known
+
+    async def _may_be_requeued(self) -> bool:
+        """A worker moves the copy of a serial job, or of one with a rate, from the retry topic to the queue."""
+        queue = self.queue
+        if not (copies := [each for each in self._records if each.place.topic == queue.retries]):
+            return False
+        if any(each.is_serial for each in copies):
+            return True
+        rates = await queue.admin.describe_topic_config(RATE_CONFIG, [queue.topic])
+        return queue.topic not in rates or bool(rates[queue.topic])
 
     def _knows(self, found: FoundJob) -> bool:
         return any((each.place, each.offset) == (found.place, found.offset) for each in self._records)

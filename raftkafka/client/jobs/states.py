@@ -11,6 +11,7 @@ from raftkafka.client.retry_header import retry_mark
 from raftkafka.client.share.errors import RejectRecord
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.share_state import DescribedSharePartition, RecordState
+from raftkafka.model.job_keys import UNIQUE_HEADER, is_serial
 from raftkafka.model.queues import QUEUE_PREFIX
 from raftkafka.model.schedules import DUE_DIGITS, DUE_HEADER, owner_of
 from raftkafka.model.topics import RETRY_PREFIX
@@ -64,6 +65,8 @@ class FoundJob(NamedTuple):
     attempts: int = 0
     due_ms: int | None = None
     letter: DeadLetter | None = None
+    is_serial: bool = False
+    is_unique: bool = False
 
     @property
     def queue(self) -> str:
@@ -133,4 +136,5 @@ def job_in(topic: str, place: TopicPartition, record: Record) -> FoundJob | None
     mark, due = retry_mark(target, record.headers), dict(record.headers).get(DUE_HEADER) or b""
     state = JobState.RETRYING if target.startswith(RETRY_PREFIX) or mark else JobState.DELAYED
     due_ms = int(due) if len(due) == DUE_DIGITS and due.isdigit() else None
-    return FoundJob(call, topic, state, place, record.offset, record.timestamp_ms, mark.attempts if mark else 0, due_ms)
+    job = FoundJob(call, topic, state, place, record.offset, record.timestamp_ms, mark.attempts if mark else 0, due_ms)
+    return job._replace(is_serial=is_serial(record.headers), is_unique=UNIQUE_HEADER in dict(record.headers))

@@ -28,7 +28,8 @@ async def prepare(
 
     Raises:
         ApiError: the cluster does not respond, the user may not describe the group, or `given` is refused.
-        ConfigurationError: a queue belongs to another application, or this one needs a name.
+        ConfigurationError: a queue belongs to another application or cannot obey its tasks' options, or this
+            application needs a name.
     """
     await admin.describe_groups([group])
     for topic in topics:
@@ -70,9 +71,15 @@ def _only(applications: Collection[str], topic: str) -> str:
 
 
 async def _provide(admin: Admin, topic: str, group: str, application: str) -> None:
-    """A refusal does not end the worker, which takes the jobs once an operator has created the topic."""
     check_known(application, admin._bootstrap)
-    queue = Queue(admin, topic, group, application)
+    queue = Queue(admin, topic, group, application, REGISTRY.configs_of(topic))
+    await _create_or_keep(admin, queue, group)
+    await queue.require(replaces_rate=True)
+
+
+async def _create_or_keep(admin: Admin, queue: Queue, group: str) -> None:
+    """A refusal does not end the worker, which takes the jobs once an operator has created the topic."""
+    topic = queue.name
     with _unless_refused(f"cannot create the topic {topic}", f"If it is missing, run: {queue.creation}"):
         if await queue.create():
             say(f"created the topic {topic}")
