@@ -218,8 +218,9 @@ class StoredDeliveries:
             spans[-1].last = min(spans[-1].last, end - 1)
         self.deliveries = Deliveries(end, spans, self._outcomes)
         self.deliveries.losses = summary.losses
-        # After a reset, or a loss of records, the state does not tell what members may hold.
-        self.deliveries.held_below = end if summary.leader_epoch >= 0 and end == summary.next_offset else inf
+        if summary.leader_epoch >= 0:  # only a group without members is reset
+            # After a loss of records, members may hold keys whose records now get any offset.
+            self.deliveries.held_below = end if end == summary.next_offset else inf
         return True
 
     def _valid_below(self, summary: snapshot.Summary) -> int | None:

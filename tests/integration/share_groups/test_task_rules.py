@@ -9,7 +9,7 @@ from importlib import import_module
 import pytest
 
 from raftkafka.client import Admin
-from raftkafka.model.errors import ConfigurationError
+from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
 from raftkafka.model.queues import KEYS_CONFIG, RATE_CONFIG
 from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
 from raftkafka.tasks import Cancellation, JobState
@@ -137,6 +137,17 @@ async def test_only_a_worker_replaces_a_rate_and_too_many_partitions_are_refused
             assert await admin.describe_topic_config(RATE_CONFIG, [TOPIC]) == {TOPIC: expected}
         with pytest.raises(ConfigurationError, match="among the 3 partitions"):
             await Queue(admin, TOPIC, "g", "shop", {RATE_CONFIG: "2/s"}).require(replaces_rate=True)
+
+
+async def test_a_cluster_below_the_feature_level_is_refused(cluster):
+    class BelowTheLevel(Admin):
+        async def alter_configs(self, changes):
+            raise ApiError(ErrorCode.INVALID_CONFIG)
+
+    async with BelowTheLevel(cluster.bootstrap) as admin:
+        await admin.create_topic(TOPIC)
+        with pytest.raises(ConfigurationError, match="feature level 18"):
+            await Queue(admin, TOPIC, "g", "shop", {KEYS_CONFIG: "true"}).require(replaces_rate=False)
 
 
 async def test_a_user_that_cannot_read_or_set_the_config_is_refused(new_cluster):
