@@ -36,7 +36,7 @@ def resolve() -> tuple[str, dict[str, str]]:
         except ConfigurationError as error:
             raise ConfigurationError(f"{PROFILE}: {error}") from None
     servers, path = os.environ.get("RK_BOOTSTRAP_SERVER"), os.environ.get("RK_COMMAND_CONFIG")
-    return with_file(servers, path) if path else (servers or DEFAULT_BOOTSTRAP, {})
+    return with_file(servers or None, path) if path else (servers or DEFAULT_BOOTSTRAP, {})
 
 
 def with_file(servers: str | None, path: str) -> tuple[str, dict[str, str]]:
@@ -45,4 +45,6 @@ def with_file(servers: str | None, path: str) -> tuple[str, dict[str, str]]:
     from raftkafka.client_properties.security import client_properties
 
     properties = read_file(path)
-    return servers or client_properties(properties).take("bootstrap.servers") or DEFAULT_BOOTSTRAP, properties
+    if servers is None:
+        servers = client_properties(properties).take("bootstrap.servers") or DEFAULT_BOOTSTRAP
+    return servers, properties

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import UTC, datetime, tzinfo
+from itertools import islice
 from zoneinfo import ZoneInfo
 
 
@@ -25,7 +26,7 @@ class Cron:
             raise ValueError(f"zone must name a time zone such as 'Europe/Berlin', not {zone!r}") from None
         self._expression = " ".join(expression.split())
         try:
-            next(self.ticks(after=0))
+            next(self.ticks(after=86_400))
         except CronSimError as error:
             raise ValueError(f"{expression!r} is no cron expression: {error}") from None
         except StopIteration:
@@ -38,7 +39,13 @@ class Cron:
         """In ascending order, each once."""
         from cronsim import CronSim
 
-        for each in CronSim(self._expression, datetime.fromtimestamp(after, self._zone)):
-            # From within a repeated hour, cronsim may name a time of the first pass.
-            if (tick := int(each.timestamp())) > after:
-                yield (after := tick)
+        # cronsim applies Debian's rules only to five fields, so the seconds are added here.
+        fields = self._expression.split()
+        first, minutes = (fields[0], fields[1:]) if len(fields) == 6 else ("0", fields)
+        one_minute = CronSim(f"{first} * * * * *", datetime.fromtimestamp(59, UTC))
+        seconds = sorted({each.second for each in islice(one_minute, 60)})
+        for minute in CronSim(" ".join(minutes), datetime.fromtimestamp(after - after % 60 - 1, self._zone)):
+            for second in seconds:
+                # From within a repeated hour, cronsim may name a time of the first pass.
+                if (tick := int(minute.timestamp()) + second) > after:
+                    yield (after := tick)

@@ -138,7 +138,10 @@ class _Attempt:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         _JOB.reset(self._token)
-        if not isinstance(error, Exception) or isinstance(verdict_in(error), RetryLater | RejectRecord):
+        if not isinstance(error, Exception) or isinstance(verdict := verdict_in(error), RejectRecord):
+            return
+        if isinstance(verdict, RetryLater):
+            verdict.topic = None  # a job stays in its queue, where it is found by its id
             return
         if isinstance(error, TypeError) and _is_misfit(error, self.entry):
             why = f"has a version of the task that does not take the arguments ({failure_of(error).text})"

@@ -11,6 +11,7 @@ from raftkafka.client.admin.share_groups import ShareOffset
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.configs import AlterableConfig, DescribedConfig
+from raftkafka.model.api.groups import ListedGroup
 from raftkafka.model.api.offsets import ListOffsetsPartitionResponse
 from raftkafka.model.api.topics import CreatedTopic
 
@@ -37,7 +38,9 @@ class AdminCalls(Protocol):
     ) -> Mapping[TopicPartition, ListOffsetsPartitionResponse]: ...
 
     async def list_share_group_offsets(
-        self, group_id: str, partitions: Iterable[TopicPartition], /
+        self, group_id: str, partitions: Iterable[TopicPartition] | None, /
     ) -> Mapping[TopicPartition, ShareOffset]: ...
+
+    async def list_groups(self, *, types: Iterable[str]) -> Sequence[ListedGroup]: ...
 
     async def describe_share_groups(self, group_ids: Iterable[str], /) -> Sequence[GroupDescription]: ...

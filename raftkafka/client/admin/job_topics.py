@@ -61,6 +61,7 @@ class JobTopic:
         """Whether it names the group, which then starts at its first record. None until a call has found out."""
         self.partitions = -1
         """How many it is created with. The default is the brokers'."""
+        self._stand_ins: list[str] = []
         self._admin = admin
         self._group = group
         self._configs = {"cleanup.policy": "delete", **configs}  # the brokers may compact by default
@@ -75,7 +76,9 @@ class JobTopic:
     @property
     def keeping(self) -> str:
         """The command that does what `keep` does."""
-        return shell_command("rk config set", f"{GROUPS_CONFIG}+={group_item(self._group)}", topic=self.name)
+        command = shell_command("rk config set", f"{GROUPS_CONFIG}+={group_item(self._group)}", topic=self.name)
+        removal = shell_command("rk config delete", *self._stand_ins, topic=self.name)
+        return f"{command} && {removal}" if self._stand_ins else command
 
     async def create(self, replication_factor: int = -1) -> bool:
         """Returns False if it exists already."""
@@ -117,9 +120,13 @@ class JobTopic:
         groups, stand_ins = groups_of(own), [key for key, each in _KEEP_ALL.items() if own.get(key) == each]
         is_chosen = any(key in own and key not in stand_ins for key in _RETENTIONS)
         self.names_group = self._group in groups
-        if self.names_group or (is_chosen and not groups):
+        self._stand_ins = stand_ins
+        if not stand_ins and (self.names_group or (is_chosen and not groups)):
             return
-        added = AlterableConfig(name=GROUPS_CONFIG, operation=AlterOperation.APPEND, value=group_item(self._group))
+        # The stand-ins have kept the records for all groups.
+        readers = await groups_reading(self._admin, self.name) if stand_ins else []
+        items = ",".join(map(group_item, dict.fromkeys([self._group, *readers])))
+        added = AlterableConfig(name=GROUPS_CONFIG, operation=AlterOperation.APPEND, value=items)
         removed = [AlterableConfig(name=key, operation=AlterOperation.DELETE) for key in stand_ins]
         try:
             await self.alter(added, *removed)
@@ -138,6 +145,16 @@ async def own_configs(admin: AdminCalls, resource: ConfigResource) -> dict[str, 
     """The configs that are set on the topic or group itself. Raises ApiError."""
     configs = (await admin.describe_configs([resource]))[resource]
     return {each.name: each.value or "" for each in configs if each.source in _OWN}
+
+
+async def groups_reading(admin: AdminCalls, topic: str) -> list[str]:
+    """The share groups that have started in the topic, among those that this user may see. Raises ApiError."""
+    found = []
+    for group in await admin.list_groups(types=["share"]):
+        offsets = await admin.list_share_group_offsets(group.group_id, None)
+        if any(place.topic == topic and each.start_offset is not None for place, each in offsets.items()):
+            found.append(str(group.group_id))
+    return found
 
 
 async def provide_retry_topic(admin: AdminCalls, group: str, source: str) -> JobTopic:

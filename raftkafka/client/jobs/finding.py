@@ -19,7 +19,7 @@ from raftkafka.client.jobs.logs import Search, matches, partitions_of, searches_
 from raftkafka.client.jobs.marks import CANCELLED, Kind, letter_key
 from raftkafka.client.jobs.queue_view import QueueView
 from raftkafka.client.jobs.states import UNFINISHED, FoundJob, JobState, job_in
-from raftkafka.client.types import TopicPartition
+from raftkafka.client.types import TopicPartition, WallClock
 from raftkafka.model import dead_letters
 from raftkafka.model.api.schedules import LISTED_MAX
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 SKEW_MS: Final = 86_400_000
 """The clocks of a job's producer, its workers and the nodes may differ by this much."""
+UNREAD_MS: Final = 300_000
 
 
 async def find(admin: Admin, job_id: str, topics: Sequence[str], group: str | None = None) -> Trail | None:
@@ -69,6 +70,11 @@ def _with_id(job_id: str, topic: str, place: TopicPartition, record: Record) -> 
     return found if found is not None and found.call.id == job_id else None
 
 
+def _may_be_unread(job: FoundJob) -> bool:
+    """A schedule lists a record only once it has read its log that far, which a burst of writes delays."""
+    return WallClock().now_ms() - job.timestamp_ms < UNREAD_MS
+
+
 class Trail:
     """The records of one job. `job` is the outcome of the last `look`. A later look reads only what is new."""
 
@@ -94,6 +100,7 @@ class Trail:
             letters = await self._waiting_letters()
             if self.unfinished or not await self._follow():
                 break
+        self.unfinished = self.unfinished or [each for each in self._undelivered() if _may_be_unread(each)]
         if not (judged or self._letters):
             return None
         self.job = await self._concluded(judged, letters)
@@ -125,10 +132,13 @@ class Trail:
         delivered = [each for each in self._records if not each.is_scheduled]
         shares = await self.queue.shares([each.place for each in delivered])
         judged = [each.in_group(shares.get(each.place)) for each in delivered]
-        arrived = {(each.place.topic, each.due_ms) for each in delivered}
-        scheduled = [each for each in self._records if each.is_scheduled]
-        left = [each for each in scheduled if (owner_of(each.place.topic), each.due_ms) not in arrived]
+        left = self._undelivered()
         return judged + [each if await self._waits(each) else each._replace(state=JobState.DONE) for each in left]
+
+    def _undelivered(self) -> list[FoundJob]:
+        arrived = {(each.place.topic, each.due_ms) for each in self._records if not each.is_scheduled}
+        scheduled = [each for each in self._records if each.is_scheduled]
+        return [each for each in scheduled if (owner_of(each.place.topic), each.due_ms) not in arrived]
 
     async def _waits(self, job: FoundJob) -> bool:
         """A schedule lists only its next records. One that is due after all of them is not delivered yet."""

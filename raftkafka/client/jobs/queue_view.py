@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Self
 
 from raftkafka.client.admin.configs import ConfigResource
-from raftkafka.client.admin.job_topics import own_configs
+from raftkafka.client.admin.job_topics import groups_reading, own_configs
 from raftkafka.client.admin.waiting_letters import TOPIC_CONFIG
 from raftkafka.client.jobs.calls import DEFAULT_GROUP
 from raftkafka.client.jobs.marks import Marks
@@ -40,9 +40,9 @@ class QueueView:
 
     @classmethod
     async def open(cls, admin: Admin, topic: str, group: str | None = None) -> Self:
-        """The default is the group that the topic names, as its workers have arranged."""
+        """The default is the group that the topic names, as its workers have arranged, or else one that reads it."""
         configs = await admin.describe_topic_config(GROUPS_CONFIG, [topic])
-        named = groups_in(configs.get(topic) or "")
+        named = groups_in(configs.get(topic) or "") or await groups_reading(admin, topic)
         group = group or (DEFAULT_GROUP if DEFAULT_GROUP in named or not named else named[0])
         return cls(admin, topic, group, has_other_groups=bool(set(named) - {group}))
 

@@ -66,7 +66,7 @@ class FirstRun:
             while not self._is_done:
                 setup = GroupSetup(admin, settings.group_id, note=note, warn=warn)
                 try:
-                    if await setup.configure(() if settings.has_default_delay else (BACKOFF,)):
+                    if await setup.configure(member.topics, () if settings.has_default_delay else (BACKOFF,)):
                         async with member.away():
                             await setup.start_at_earliest(member.topics)
                     self._is_done = True

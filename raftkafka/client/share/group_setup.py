@@ -32,6 +32,7 @@ from raftkafka.model.api.configs import (
 )
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.escaping import shell_command
+from raftkafka.model.retry_topics import retry_topic
 from raftkafka.model.topics import NAME_MAX_CHARS
 
 COPY: Final = "errors.deadletterqueue.copy.record.enable"
@@ -69,7 +70,7 @@ class GroupSetup:
         self._commands: list[str] = []
         """They do what was refused."""
 
-    async def configure(self, given: Collection[str]) -> bool:
+    async def configure(self, topics: Sequence[str], given: Collection[str]) -> bool:
         """`given` names the configs for which the caller has other values.
 
         Returns whether the group has no start offsets yet, so that the caller must `start_at_earliest`.
@@ -90,6 +91,8 @@ class GroupSetup:
         elif is_new:  # an operator may have set any of the configs
             letters = await self._letters_name()
             self._commands += [self._letters(letters).creation, self._setting(_defaults(letters, given))]
+        for each in await self._admin.known_topics([retry_topic(self._group, each) for each in topics]):
+            await self._unless_refused(self._keep_retries(JobTopic(self._admin, each.name, self._group, {})))
         self._report()
         return is_new and self._reset in (None, "earliest")
 
@@ -118,6 +121,11 @@ class GroupSetup:
             resource_type=ResourceType.GROUP, resource_name=self._group, configuration_keys=names
         )
         return described(await self._admin._read(DescribeConfigs(resources=(row,))))[self._resource]
+
+    async def _keep_retries(self, topic: JobTopic) -> None:
+        """One from before the cluster's upgrade keeps all its records until now."""
+        if await self._unless_refused(topic.keep(await topic.own_configs())) is not None:
+            self._commands.append(topic.keeping)
 
     async def _has_started(self) -> bool:
         offsets = await self._admin.list_share_group_offsets(self._group)

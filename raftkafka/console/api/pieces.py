@@ -41,17 +41,20 @@ def texts_of(answer: object) -> Iterator[str]:
 
 
 def pieces_of(texts: Iterable[str]) -> Iterator[bytes]:
-    """The texts in UTF-8, joined to pieces of about `PIECE_CHARACTERS`. None is empty. May pause."""
+    """The texts in UTF-8, joined to pieces of about `PIECE_CHARACTERS`. None is empty. May pause.
+
+    A lone surrogate of a user's text becomes its escape, which is the same in JSON.
+    """
     gathered: list[str] = []
     size = 0
     for text in sliced(texts):
         gathered.append(text)
         size += len(text)
         if size >= PIECE_CHARACTERS:
-            yield "".join(gathered).encode()
+            yield "".join(gathered).encode(errors="backslashreplace")
             gathered, size = [], 0
     if size:
-        yield "".join(gathered).encode()
+        yield "".join(gathered).encode(errors="backslashreplace")
 
 
 async def response_of(unwritten: Iterable[bytes], status: int) -> Response:

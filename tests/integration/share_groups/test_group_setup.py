@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager, suppress
 
 import pytest
 
-from raftkafka.client import Admin, ApiError, Producer, RejectRecord, RetryLater, ShareConsumer
+from raftkafka.client import Admin, ApiError, Producer, RejectRecord, RetryLater, ShareConsumer, TopicPartition
 from raftkafka.client.admin.job_topics import JobTopic
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.queues import GROUPS_CONFIG
@@ -150,5 +150,25 @@ async def test_a_topic_keeps_everything_until_the_cluster_knows_the_config(clust
         await producer.send_and_wait("early", b"job")
         await cluster.advance(8 * DAY_S)
         assert len(await cluster.records("early")) == 1
+        await admin.alter_share_group_offsets("audit", {TopicPartition("early", 0): 0})
         await topic.keep(await topic.own_configs())
-        assert await topic.own_configs() == {GROUPS_CONFIG: "g", "cleanup.policy": "delete"}
+        assert await topic.own_configs() == {GROUPS_CONFIG: "g,audit", "cleanup.policy": "delete"}
+
+
+async def test_a_job_is_followed_in_the_group_that_reads_a_queue_without_named_groups(cluster, monkeypatch):
+    monkeypatch.setenv("RK_BOOTSTRAP_SERVER", cluster.bootstrap)
+    await cluster.create_topic("tasks.default", configs={"retention.ms": "86400000"})
+    job = await refund.aenqueue(0)
+    async with running(cluster, accept, "tasks.default", "shop"):
+        await cluster.wait_until_consumed("tasks.default", "shop", timeout=PATIENCE_S)
+    assert (await job.astate(), await job.acancel()) == ("done", "ended")
+
+
+async def test_a_delayed_job_that_its_schedule_has_not_read_yet_still_waits(cluster, monkeypatch):
+    async def is_listed(trail, job):
+        return False
+
+    monkeypatch.setenv("RK_BOOTSTRAP_SERVER", cluster.bootstrap)
+    monkeypatch.setattr("raftkafka.client.jobs.finding.Trail._waits", is_listed)
+    job = await refund.using(delay=600).aenqueue(0)
+    assert (await job.astate(), await job.acancel()) == ("delayed", "cancelled")

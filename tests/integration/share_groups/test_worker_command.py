@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import shlex
 import signal
 import sys
-from unittest.mock import patch
 
 import pytest
 
@@ -16,7 +14,6 @@ from raftkafka.cli.main import main
 from raftkafka.client import Admin, Producer, ShareConsumer
 from raftkafka.model.api.acls import AclBinding
 from raftkafka.model.rights import AclOperation, AclResourceType
-from raftkafka.tasks import connection
 from raftkafka.testing import Cluster
 from tests.integration.share_groups.worker_process import own_configs, starter
 from tests.support import clusters
@@ -281,7 +278,6 @@ def test_a_function_that_cannot_be_imported_gets_one_line(tmp_path, monkeypatch,
     (tmp_path / f"{name[:6]}.py").write_text(text)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sys, "path", [*sys.path])
-    with patch.dict(os.environ), patch.dict(connection._of_worker):  # a worker sets its cluster for the whole process
-        assert main(["worker", name, "--topic=jobs", "--group=g"]) == code
+    assert main(["worker", name, "--topic=jobs", "--group=g"]) == code
     (line,) = capsys.readouterr().err.splitlines()
     assert reason in line

@@ -16,17 +16,18 @@ from tests.support.rk import script
 from tests.support.waiting import PATIENCE_S, wait_until
 
 JOBS = """
-import os, signal, subprocess, threading, time
+import os, re, signal, subprocess, threading
 from raftkafka.tasks import RejectRecord, RetryLater, current_job, shared_producer, task
 
 leaked = []
+os.chdir("/")
 
 def say(*words):
     os.write(1, " ".join(map(str, words)).encode() + b"\\n")
 
 def hang():
     say("hangs in", os.getpid(), subprocess.Popen(["sleep", "600"]).pid)
-    time.sleep(600)
+    re.fullmatch("(a*)*b", "a" * 99)  # it keeps the GIL
 
 @task(timeout=0.5, retries=0)
 def limited():
@@ -40,6 +41,7 @@ def unlimited():
 def work(what):
     say(what, "in", os.getpid(), threading.current_thread().name, current_job().attempt)
     if what == "crash":
+        say("hangs in", os.getpid(), subprocess.Popen(["sleep", "600"]).pid)
         os.kill(os.getpid(), signal.SIGKILL)
     elif what == "leak":
         leaked.append(b"x" * (80 << 20))
@@ -104,6 +106,7 @@ def test_each_outcome_in_a_process_counts_as_in_a_thread(cluster, tmp_path):
         cluster.records("__retry.tasks.tasks.default", at_least=1, timeout=PATIENCE_S)
         cluster.wait_until_consumed("tasks.default", "tasks", timeout=PATIENCE_S)
         assert re.search(r"later in \d+ MainThread 2", says("later"))
+    wait_for_the_end_of_the_hung(said)
     assert crash == "ChildProcessError: the job's process has ended by signal 9 (Killed)"
     assert (rejection, failure) == ("RejectRecord: no such order", "subprocess.SubprocessError: no such printer")
     assert "RecordsLostError" in loss

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+import sys
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
@@ -33,3 +35,15 @@ def pytest_configure(config: pytest.Config) -> None:
     config.add_cleanup(environment.undo)
     for name, value in without_profiles(Path(directory.name)).items():
         environment.setenv(name, value)
+
+
+@pytest.fixture(autouse=True)
+def _no_cluster_of_a_worker() -> Iterator[None]:
+    """`rk worker` chooses the cluster of its whole process, which here is that of all tests."""
+    before = {name: os.environ[name] for name in VARIABLES if name in os.environ}
+    yield
+    if (connection := sys.modules.get("raftkafka.tasks.connection")) is not None and connection._of_worker:
+        connection.use_in_worker({})
+        for name in VARIABLES:
+            os.environ.pop(name, None)
+        os.environ.update(before)

@@ -7,6 +7,7 @@ import pytest
 from raftkafka.client import ApiError
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.operations import profiles
+from raftkafka.operations.cluster_variables import with_file
 from raftkafka.tasks import client_settings, shared_producer, task
 from raftkafka.tasks.connection import use_in_worker
 from raftkafka.testing import Cluster
@@ -32,6 +33,11 @@ def test_the_settings_come_from_the_same_places_as_those_of_rk(monkeypatch, tmp_
     assert client_settings().items() >= {"bootstrap_servers": "variable:1", "sasl_plain_username": "ann"}.items()
     use_in_worker({"bootstrap_servers": "worker:1"})
     assert client_settings() == {"bootstrap_servers": "worker:1"}
+
+
+def test_an_empty_address_beside_a_file_does_not_become_the_default(tmp_path):
+    (tmp_path / "client").write_text("bootstrap.servers=file:1")
+    assert with_file("", str(tmp_path / "client"))[0] == ""
 
 
 def test_the_shared_producer_follows_the_environment(monkeypatch):

@@ -113,6 +113,14 @@ def test_each_tick_runs_once_across_daylight_saving():
         assert runs == expected
 
 
+@pytest.mark.parametrize("day", [(3, 31), (10, 27)])
+def test_a_time_with_seconds_is_due_once_on_the_day_of_a_change(day):
+    midnight = int(datetime(2030, *day, tzinfo=UTC).timestamp())
+    first, second = islice(Cron("20 30 2 * * *", "Europe/Berlin").ticks(after=midnight), 2)
+    assert (first % 60, first - midnight < 7_200, second - midnight > 80_000) == (20, True, True)
+    assert list(islice(Cron("*/25 * * * * *", None).ticks(after=midnight + 25), 2)) == [midnight + 50, midnight + 60]
+
+
 @pytest.mark.parametrize("zone", ["Europe/Berlin", "Australia/Lord_Howe", "America/Santiago"])
 @pytest.mark.parametrize("expression", ["30 2 * * *", "0,45 0-3 * * *", "*/40 * * * *", "15 * * * *"])
 def test_the_ticks_do_not_depend_on_where_a_worker_resumes(expression, zone):

@@ -1,7 +1,6 @@
 """The program of a process that runs the jobs of `rk worker`, one at a time, in its main thread. Layer 5.
 
-Invariants: a job is reported as done only after the records that it has sent are acknowledged. The process and its own
-children end with the worker, whose jobs are then delivered again.
+Invariant: a job is reported as done only after the records that it has sent are acknowledged.
 """
 
 from __future__ import annotations
@@ -9,11 +8,8 @@ from __future__ import annotations
 import asyncio
 import os
 import resource
-import signal
 import socket
 import sys
-import threading
-import time
 from contextvars import copy_context
 from typing import Final
 
@@ -30,12 +26,10 @@ from raftkafka.client.share.workers import confirm_outputs, new_outputs
 from raftkafka.client.types import ShareRecord
 from raftkafka.operations.cluster_variables import VARIABLES
 
-WATCH_S: Final = 0.1
 _PEAK_UNIT_BYTES: Final = 1 if sys.platform == "darwin" else 1024
 
 
-def main(function: str, descriptor: int, worker_pid: int) -> None:
-    threading.Thread(target=_end_with, args=(worker_pid,), daemon=True).start()
+def main(function: str, descriptor: int) -> None:
     os.set_inheritable(descriptor, False)
     # A process that a job forks must not keep the socket open, or the worker would miss the end of this one.
     os.register_at_fork(after_in_child=lambda: os.dup2(0, descriptor, inheritable=False))
@@ -83,11 +77,5 @@ def _confirm(outputs: Outputs, runner: asyncio.Runner) -> None:
         runner.run(confirm_outputs(outputs))
 
 
-def _end_with(worker_pid: int) -> None:
-    while os.getppid() == worker_pid:
-        time.sleep(WATCH_S)
-    os.killpg(os.getpid(), signal.SIGKILL)
-
-
 if __name__ == "__main__":
-    main(sys.argv[1], int(sys.argv[2]), int(sys.argv[3]))
+    main(sys.argv[1], int(sys.argv[2]))

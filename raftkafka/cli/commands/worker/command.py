@@ -149,6 +149,7 @@ def worker(
     )
     use_in_worker({"bootstrap_servers": bootstrap_server, **client_options()})
     os.environ.update(for_children := as_variables(bootstrap_server))
+    pool = Pool(function, max_growth_bytes)
     handler = load(function)
     os.environ.update(for_children)  # the module may have loaded its own
     queues = REGISTRY.queues() if handler is run_job else {}
@@ -156,8 +157,6 @@ def worker(
     if queues and (timeout_s := REGISTRY.longest_timeout_s(topics)) * 1000 > max_hold_ms:
         text = f"a task has a timeout of {timeout_s:g} s, but its jobs would be overdue after {max_hold_ms / 1000:g} s"
         raise click.BadParameter(text, param_hint="--max-hold-ms")
-
-    pool = Pool(function, max_growth_bytes)
 
     @asynccontextmanager
     async def prepared() -> AsyncIterator[Callable[[], Awaitable[None]]]:

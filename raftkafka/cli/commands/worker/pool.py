@@ -24,17 +24,31 @@ _PROGRAM: Final = "raftkafka.cli.commands.worker.child"
 
 
 class _Child:
-    """It has a session of its own, so that Ctrl-C reaches only the worker."""
+    """It has a process group of its own, so that Ctrl-C reaches only the worker.
 
-    def __init__(self, function: str) -> None:
+    The group's leader is a shell that kills the group when the worker dies. A job that keeps the GIL would stop a thread.
+    """
+
+    def __init__(self, function: str, directory: str) -> None:
         self.first_peak_bytes: int | None = None
         """After its first job, which may load what all of them need."""
+        self._leader = subprocess.Popen(
+            ["/bin/sh", "-c", "read _; kill -KILL 0"], stdin=subprocess.PIPE, process_group=0
+        )
         self._link, theirs = socket.socketpair()
-        with theirs:
-            command = [sys.executable, "-P", "-m", _PROGRAM, function, str(theirs.fileno()), str(os.getpid())]
+        try:
             self._process = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, pass_fds=[theirs.fileno()], start_new_session=True
+                [sys.executable, "-P", "-m", _PROGRAM, function, str(theirs.fileno())],
+                cwd=directory,
+                stdin=subprocess.DEVNULL,
+                pass_fds=[theirs.fileno()],
+                process_group=self._leader.pid,
             )
+        except OSError:
+            self._kill_group()
+            raise
+        finally:
+            theirs.close()
         self._link.setblocking(False)
 
     @property
@@ -62,17 +76,23 @@ class _Child:
         return bytes(received)
 
     async def end(self, patience_s: float) -> int:
-        """Returns the exit code. A process that does not end by itself in time is killed."""
+        """Returns the exit code. What is left of its group after this time is killed."""
         self._link.close()
         try:
             if patience_s:
                 with suppress(subprocess.TimeoutExpired):
                     await asyncio.to_thread(self._process.wait, patience_s)
         finally:
-            if self._process.returncode is None:
-                with suppress(ProcessLookupError):
-                    os.killpg(self._process.pid, signal.SIGKILL)
+            self._kill_group()
         return await asyncio.to_thread(self._process.wait)
+
+    def _kill_group(self) -> None:
+        """The group's id cannot be reused before its leader is reaped."""
+        self._link.close()
+        if self._leader.returncode is None:
+            with suppress(ProcessLookupError):
+                os.killpg(self._leader.pid, signal.SIGKILL)
+            self._leader.communicate()
 
 
 class Pool:
@@ -84,6 +104,7 @@ class Pool:
 
     def __init__(self, function: str, growth_max_bytes: int) -> None:
         self._function = function
+        self._directory = os.getcwd()  # the module or a job may change it
         self._growth_max_bytes = growth_max_bytes
         self._idle: list[_Child] = []
 
@@ -92,7 +113,7 @@ class Pool:
         while self._idle and self._idle[-1].has_ended:
             await self._idle.pop().end(0)
         is_new = not self._idle
-        child = _Child(self._function) if is_new else self._idle.pop()
+        child = _Child(self._function, self._directory) if is_new else self._idle.pop()
         try:
             if is_new:
                 await child.ask(None)

@@ -41,7 +41,7 @@ async def prepare(
         if topic not in known:
             say(f"the topic {topic} does not exist yet, or this user may not read it")
     setup = GroupSetup(admin, group, note=say, warn=say)
-    if await setup.configure(given):
+    if await setup.configure(topics, given):
         await setup.start_at_earliest(topics)
 
 
