@@ -17,12 +17,12 @@ from django.utils import timezone
 
 from raftkafka.client.admin.job_topics import is_refusal
 from raftkafka.client.jobs.calls import Call
+from raftkafka.client.jobs.report import Report
 from raftkafka.client.jobs.results import LIFETIME_MS, encoded_error, encoded_result
 from raftkafka.client.jobs.states import JobState
 from raftkafka.django.framework import Task, TaskError, TaskResult, TaskResultDoesNotExist, TaskResultStatus
 from raftkafka.model.errors import ApiError
 from raftkafka.model.queues import QUEUE_PREFIX
-from raftkafka.tasks.reports import Report
 from raftkafka.tasks.storing import store
 
 _log = logging.getLogger("raftkafka.tasks")

@@ -47,12 +47,12 @@ class Task(Generic[_P, _R]):
     Only `task` makes it. `name` stands in the records of its jobs, which go to the topic `tasks.QUEUE`.
     """
 
-    def __init__(self, function: Callable[_P, _R], entry: Entry) -> None:
+    def __init__(self, function: Callable[_P, _R], entry: Any) -> None:
         update_wrapper(self, function)
-        self.name = entry.name
-        self.queue = entry.queue
+        self.name: str = entry.name
+        self.queue: str = entry.queue
         self._function = function
-        self._entry = entry
+        self._entry: Entry = entry
         # A decorator below `task` may supply some of the arguments itself.
         self._signature = signature(function, follow_wrapped=False)
         self._options = _Options()

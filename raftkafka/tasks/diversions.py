@@ -6,10 +6,10 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Final, Protocol
 
 if TYPE_CHECKING:
+    from raftkafka.client.jobs.report import Report
     from raftkafka.client.jobs.states import Cancellation
     from raftkafka.client.producer.due_times import Delay
     from raftkafka.client.types import Headers, RecordMetadata
-    from raftkafka.tasks.reports import Report
 
 
 class Diversion(Protocol):

@@ -31,7 +31,7 @@ from raftkafka.tasks.registry import REGISTRY
 from raftkafka.tasks.running import run_job, time_limit
 
 if TYPE_CHECKING:
-    from raftkafka.tasks.reports import Report
+    from raftkafka.client.jobs.report import Report
 
 JOBS_MAX: Final = 100_000
 """How many jobs one `run` may start. Tasks that enqueue each other without end then fail the test."""
@@ -118,7 +118,7 @@ class InMemoryQueue:
     def _add(
         self, topic: str, value: bytes | None, delay: Delay | None, at: datetime | None, headers: Headers = ()
     ) -> RecordMetadata:
-        from raftkafka.tasks.reports import Report
+        from raftkafka.client.jobs.report import Report
 
         due_ms = self._now_ms if delay is None and at is None else due_ms_of(delay, at, self._now_ms)
         offset = next(self._offsets)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine, Sequence
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, TypeVar
 
 from raftkafka.client.admin.admin import Admin
-from raftkafka.client.jobs.calls import Call
 from raftkafka.client.jobs.finding import find
-from raftkafka.client.jobs.results import Result, ResultSearch
-from raftkafka.client.jobs.states import FoundJob, JobState
+from raftkafka.client.jobs.report import Report, report_of
+from raftkafka.client.jobs.results import ResultSearch
+from raftkafka.client.jobs.states import JobState
 from raftkafka.tasks.connection import client_settings, shared_producer
 from raftkafka.tasks.diversions import DIVERSIONS
 
@@ -17,24 +17,6 @@ _T = TypeVar("_T")
 
 TIMEOUT_MS: Final = 15_000
 """Of each request, as for `enqueue`."""
-
-
-class Report(NamedTuple):
-    """`changed_ms` is the time of the job's last record. A dead job has the `error_type` and the whole `error`."""
-
-    call: Call
-    topic: str
-    state: JobState
-    attempts: int
-    changed_ms: int
-    error_type: str | None = None
-    error: str | None = None
-    result: Result | None = None
-
-
-def report_of(job: FoundJob, result: Result | None = None) -> Report:
-    error_type = None if job.letter is None else job.letter.error_type
-    return Report(job.call, job.topic, job.state, job.attempts, job.timestamp_ms, error_type, job.error, result)
 
 
 async def report_on(job_id: str, topics: Sequence[str], *, with_result: bool) -> Report | None:

@@ -10,11 +10,12 @@ from asyncio.tasks import sleep
 from typing import Any, Final
 
 from raftkafka.client.jobs.finding import find
+from raftkafka.client.jobs.report import Report, report_of
 from raftkafka.client.jobs.results import Result, ResultSearch
 from raftkafka.client.jobs.states import UNFINISHED, JobState
 from raftkafka.tasks.diversions import DIVERSIONS
 from raftkafka.tasks.errors import JobFailedError
-from raftkafka.tasks.reports import Report, new_admin, report_of
+from raftkafka.tasks.reports import new_admin
 
 PAUSE_FIRST_S: Final = 0.01
 PAUSE_MAX_S: Final = 0.5

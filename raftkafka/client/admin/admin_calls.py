@@ -1,4 +1,4 @@
-"""The calls of `Admin` that redrives and the setup of topics for jobs make. Layer 3."""
+"""The calls of `Admin` that its own parts make: redrives, and the topics for jobs. Layer 3."""
 
 from __future__ import annotations
 
@@ -8,7 +8,10 @@ from typing import Protocol
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.client.admin.group_descriptions import GroupDescription
 from raftkafka.client.admin.share_groups import ShareOffset
+from raftkafka.client.connection.router import Router
+from raftkafka.client.portions import Portions
 from raftkafka.client.types import TopicPartition
+from raftkafka.model.api import Request, ResponseT_co
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.configs import AlterableConfig, DescribedConfig
 from raftkafka.model.api.groups import ListedGroup
@@ -17,6 +20,14 @@ from raftkafka.model.api.topics import CreatedTopic
 
 
 class AdminCalls(Protocol):
+    _timeout_s: float
+    _portions: Portions | None
+
+    @property
+    def _router(self) -> Router: ...
+
+    async def _read(self, request: Request[ResponseT_co], /) -> ResponseT_co: ...
+
     async def describe_topics(self, names: Iterable[str], /) -> Sequence[TopicMetadata]: ...
 
     async def known_topics(self, names: Iterable[str], /) -> Sequence[TopicMetadata]: ...

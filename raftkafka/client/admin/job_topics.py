@@ -19,7 +19,6 @@ from raftkafka.model.queues import GROUPS_CONFIG, group_item, groups_of
 from raftkafka.model.retry_topics import retry_topic
 
 if TYPE_CHECKING:
-    from raftkafka.client.admin.admin import Admin
     from raftkafka.client.admin.admin_calls import AdminCalls
     from raftkafka.model.api.cluster import TopicMetadata
 
@@ -179,7 +178,7 @@ async def provide_retry_topic(admin: AdminCalls, group: str, source: str) -> Job
     return topic
 
 
-async def provide_companion(admin: Admin, name: str, source: str, configs: Mapping[str, str]) -> None:
+async def provide_companion(admin: AdminCalls, name: str, source: str, configs: Mapping[str, str]) -> None:
     """Create a topic with one partition if it is missing, as durable as the topic `source`. Raises ApiError."""
     known = {each.name: each for each in await admin.known_topics([source, name])}
     if name in known:

@@ -15,7 +15,6 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.types import TopicPartition
 
 if TYPE_CHECKING:
-    from raftkafka.client.admin.admin import Admin
     from raftkafka.client.admin.admin_calls import AdminCalls
     from raftkafka.client.admin.dead_letters import DeadLetter
     from raftkafka.client.admin.group_descriptions import GroupDescription
@@ -195,7 +194,7 @@ class ShareAdministration:
     def _settled_letters(self, group_id: str, *, must_know: bool) -> SettledLetters:
         from raftkafka.client.jobs.settled import SettledLetters
 
-        return SettledLetters(cast("Admin", self), group_id, must_know=must_know)
+        return SettledLetters(cast("AdminCalls", self), group_id, must_know=must_know)
 
     async def _waiting_letters(
         self, group_id: str, topic: str | None, until: Mapping[int, int] | None, *, needs_all_headers: bool = True

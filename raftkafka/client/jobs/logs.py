@@ -27,7 +27,7 @@ from raftkafka.record.iterate import Record
 from raftkafka.record.large import HeaderLimit
 
 if TYPE_CHECKING:
-    from raftkafka.client.admin.admin import Admin
+    from raftkafka.client.admin.admin_calls import AdminCalls
 
 FIRST_BYTES: Final = 64 << 10
 FETCH_MAX_BYTES: Final = 4 << 20
@@ -38,7 +38,7 @@ _RETRY_S: Final = 0.1
 _MISSING: Final = (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_TOPIC_EXCEPTION)
 
 
-async def partitions_of(admin: Admin, topics: Iterable[str]) -> list[TopicPartition]:
+async def partitions_of(admin: AdminCalls, topics: Iterable[str]) -> list[TopicPartition]:
     """A missing topic has none. Raises ApiError for one that this user may not see, because it may have the job."""
     places = []
     for topic in (await admin._read(Metadata(topics=tuple(topics)))).topics:
@@ -48,7 +48,7 @@ async def partitions_of(admin: Admin, topics: Iterable[str]) -> list[TopicPartit
     return places
 
 
-async def searches_from(admin: Admin, places: Sequence[TopicPartition], time_ms: int) -> list[Search]:
+async def searches_from(admin: AdminCalls, places: Sequence[TopicPartition], time_ms: int) -> list[Search]:
     """Each begins at the first record with this timestamp or a later one. Raises ApiError."""
     if not places:
         return []
@@ -72,7 +72,7 @@ async def matches(searches: Iterable[Search], *needles: bytes) -> AsyncGenerator
 class Search:
     """In one partition, from `offset` on, and below `end` if that is given. It can go on when the log has grown."""
 
-    def __init__(self, admin: Admin, place: TopicPartition, offset: int, end: int | None = None) -> None:
+    def __init__(self, admin: AdminCalls, place: TopicPartition, offset: int, end: int | None = None) -> None:
         self.place = place
         self.offset = offset
         self.is_at_end = False

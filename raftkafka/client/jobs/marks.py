@@ -17,7 +17,7 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.model.queues import marks_topic
 
 if TYPE_CHECKING:
-    from raftkafka.client.admin.admin import Admin
+    from raftkafka.client.admin.admin_calls import AdminCalls
     from raftkafka.client.admin.dead_letters import DeadLetter
     from raftkafka.client.producer.producer import Producer
 
@@ -72,7 +72,7 @@ def letter_key(group: str, letter: DeadLetter) -> bytes:
 class Marks:
     """Those of the queue with the topic `topic`. The calls raise RaftKafkaError."""
 
-    def __init__(self, admin: Admin, topic: str) -> None:
+    def __init__(self, admin: AdminCalls, topic: str) -> None:
         self.place = TopicPartition(marks_topic(topic), 0)
         self._admin = admin
         self._queue = topic

@@ -12,13 +12,13 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.queues import QUEUE_PREFIX, marks_topic
 
 if TYPE_CHECKING:
-    from raftkafka.client.admin.admin import Admin
+    from raftkafka.client.admin.admin_calls import AdminCalls
 
 
 class SettledLetters:
     """Of one group. Unless the caller `must_know`, marks that this user may not read count as absent."""
 
-    def __init__(self, admin: Admin, group: str, *, must_know: bool) -> None:
+    def __init__(self, admin: AdminCalls, group: str, *, must_know: bool) -> None:
         self._admin = admin
         self._group = group
         self._must_know = must_know

@@ -42,6 +42,7 @@ class Worker:
             request_timeout_ms=round(REQUEST_S * 1000),
             retry_backoff_max_ms=200,
             allow_auto_create_topics=False,
+            set_up_group=False,  # the scenario configures the group; the scenario `tasks` has the setup
             busy_poll_us=0,
             connect=partial(Tap.to, queue, self.life.name),
             random=random,
