@@ -18,6 +18,7 @@ from tests.simulation.queues import mutations as queues
 from tests.simulation.schedules import mutations as schedules
 from tests.simulation.shares import mutations as shares
 from tests.simulation.standby import mutations as standby
+from tests.simulation.tasks import mutations as tasks
 from tests.simulation.tiers import mutations as tiers
 from tests.simulation.transactions import mutations as transactions
 from tests.simulation.upkeep import mutations as upkeep
@@ -33,6 +34,7 @@ HUNTS = {
     "queues": queues.HUNTS,
     "keys": keys.HUNTS,
     "jobs": jobs.HUNTS,
+    "tasks": tasks.HUNTS,
     "links": links.HUNTS,
     "standby": standby.HUNTS,
     "upkeep": upkeep.HUNTS,

@@ -23,6 +23,7 @@ SEEDS = {
     "queues": "--seeds 100",
     "keys": "--seeds 200",
     "jobs": "--seeds 300",
+    "tasks": "--seeds 200",
     "links": "--seeds 50",
     "standby": "--seeds 200",
     "zookeeper": "--seeds 100",

@@ -1,0 +1,1 @@
+"""The scenario `tasks`: the workers, cancellations, redrives and cron of `raftkafka.tasks`."""
