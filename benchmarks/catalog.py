@@ -43,7 +43,6 @@ def usage() -> str:
     return "\n".join(
         [
             "usage: python -m benchmarks [NAME] [OPTION ...]",
-            "",
             *(f"  {name:13}{each.measures}" for name, each in BENCHMARKS.items()),
             "",
             *textwrap.wrap(f"Without a name, the scenarios run. A name can also be one scenario: {scenarios}.", 80),

@@ -72,4 +72,5 @@ def test_every_key_that_speaks_of_a_unit_has_one():
         "group.max.size",
         "group.share.max.size",
         "max.connection.creation.rate",
+        "share.delivery.rate",  # its value has its own unit, as in 10/s
     }
