@@ -1,7 +1,7 @@
 # The commands for building, testing and trying raftkafka. `make help` lists the targets for every day,
 # and `make help-checks` the larger checks.
 #
-# PYTHON=/path/to/python3.12 chooses the interpreter, LOG=/path/to/file the log of the demo, HOLD=1 leaves
+# PYTHON=/path/to/python3.15 chooses the interpreter, LOG=/path/to/file the log of the demo, HOLD=1 leaves
 # its nodes running until Ctrl-C.
 
 SHELL := /bin/bash
@@ -9,13 +9,9 @@ SHELL := /bin/bash
 .DELETE_ON_ERROR:
 .DEFAULT_GOAL := help
 
-# Use the first interpreter that is new enough. Prefer the system's if it can create environments and compile modules:
-# distributions build it with optimizations, and a pyenv build takes about 50% longer.
-NEW_ENOUGH := import sys; sys.exit(sys.version_info < (3, 11))
-COMPLETE := import ensurepip, os, sysconfig; os.stat(sysconfig.get_path("include") + "/Python.h")
-PYTHON ?= $(shell if /usr/bin/python3 -c '$(COMPLETE); $(NEW_ENOUGH)' 2>/dev/null; then echo /usr/bin/python3; else \
-	for candidate in python3 python3.15 python3.14 python3.13 python3.12 python3.11; do \
-	"$$candidate" -c '$(NEW_ENOUGH)' 2>/dev/null && { echo "$$candidate"; break; }; done; fi)
+NEW_ENOUGH := import sys; sys.exit(sys.version_info < (3, 15))
+PYTHON ?= $(shell for candidate in python3 python3.15; do \
+	"$$candidate" -c '$(NEW_ENOUGH)' 2>/dev/null && { echo "$$candidate"; break; }; done)
 
 VENV := .venv
 BIN := $(VENV)/bin

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from benchmarks.nodes import NodeProcess
 from raftkafka.client.connection.connection import Connection
@@ -13,7 +12,6 @@ from raftkafka.model.api.cluster import DescribeQuorum, DescribeQuorumResponse, 
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, NewTopic
 from raftkafka.model.errors import ErrorCode, RaftKafkaError
 
-_T = TypeVar("_T")
 POLL_S = 0.02
 
 

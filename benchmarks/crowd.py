@@ -73,7 +73,7 @@ def consume(connections: list[socket.socket], request: bytes, seconds: float) ->
                     if time.monotonic() < until or (reader.read_bytes < SERVED_BYTES and reader.responses < 5):
                         connection.sendall(request)
                         continue
-                except (ConnectionError, ssl.SSLError):
+                except ConnectionError, ssl.SSLError:
                     reader.is_disconnected = True
                 selector.unregister(connection)
     return readers
@@ -93,7 +93,7 @@ def _read(connection: socket.socket, reader: Reader, buffer: bytearray) -> bool:
                 raise ConnectionResetError
             reader.left_bytes -= count
             reader.read_bytes += count
-    except (BlockingIOError, ssl.SSLWantReadError):
+    except BlockingIOError, ssl.SSLWantReadError:
         return False
     reader.head = b""
     reader.responses += 1

@@ -8,16 +8,13 @@ import sys
 import tempfile
 from collections.abc import Collection, Sequence
 from pathlib import Path
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from benchmarks.warming import TIME_MAX_S
 
 
 class _Named(Protocol):
     name: str
-
-
-_Row = TypeVar("_Row", bound=_Named)
 
 
 def positive_int(text: str) -> int:
@@ -72,7 +69,7 @@ class Options(argparse.ArgumentParser):
         self.add_argument("--rows", nargs="+", default=[""], type=re.compile, metavar="REGEX", help=says)
         self.add_argument("--list", action="store_true", help="print the names of the rows")
 
-    def chosen_rows(self, given: argparse.Namespace, rows: Sequence[_Row]) -> list[_Row]:
+    def chosen_rows[Row: _Named](self, given: argparse.Namespace, rows: Sequence[Row]) -> list[Row]:
         """The rows that `--rows` selects. With `--list`, the program prints their names and ends."""
         chosen = [row for row in rows if any(re.search(pattern, row.name) for pattern in given.rows)]
         if not chosen:

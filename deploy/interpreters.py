@@ -82,7 +82,7 @@ def find() -> dict[str, Path]:
     for path in dict.fromkeys(each.resolve() for each in _candidates()):
         try:
             name = subprocess.run([path, "-c", _PRINT_NAME], capture_output=True, text=True, check=True).stdout.strip()
-        except (OSError, subprocess.CalledProcessError):
+        except OSError, subprocess.CalledProcessError:
             continue
         if _NAME.fullmatch(name):
             found.setdefault(name, path)

@@ -14,10 +14,9 @@ import stat
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import IO, Final, NamedTuple, TypeVar
+from typing import IO, Final, NamedTuple
 
 FilePath = str | os.PathLike[str]
-Result = TypeVar("Result")
 
 
 class Limit(NamedTuple):
@@ -108,7 +107,7 @@ def read_argument(path: FilePath, limit: Limit) -> bytes:
     return read_stream(sys.stdin.buffer, STDIN, limit) if path == "-" else read_bounded(path, limit)
 
 
-def parse_list(path: FilePath, parse: Callable[[bytes], Result], *, marks: bytes = JSON_MARKS) -> Result:
+def parse_list[Result](path: FilePath, parse: Callable[[bytes], Result], *, marks: bytes = JSON_MARKS) -> Result:
     """Apply `parse` to a JSON or CSV file within the limits of lists. The text `-` is stdin. Raises OSError."""
     content = read_argument(path, LISTS)
     if has_too_many_values(content, marks):
@@ -142,7 +141,7 @@ def mapped(path: str) -> memoryview:
             ) from None
 
 
-def within_memory(name: FilePath, work: Callable[[], Result]) -> Result:
+def within_memory[Result](name: FilePath, work: Callable[[], Result]) -> Result:
     """Run the reading or parsing of a file. Raises OSError if a file below its limit exceeds a cap on memory."""
     try:
         return work()

@@ -56,12 +56,12 @@ endif
 
 $(BIN)/pip:
 	@if [ -z "$(PYTHON)" ]; then \
-		echo "raftkafka needs Python 3.11 or newer and found none on the PATH." >&2; \
-		echo "On Debian 12: apt install python3 python3-venv. Elsewhere: make PYTHON=/path/to/python3.12 ..." >&2; \
+		echo "raftkafka needs Python 3.15 or newer and found none on the PATH." >&2; \
+		echo "Install it, or name it: make PYTHON=/path/to/python3.15 ..." >&2; \
 		exit 1; \
 	fi
-	@if ! "$(PYTHON)" -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then \
-		echo "$(PYTHON) is too old or missing: raftkafka needs Python 3.11 or newer." >&2; \
+	@if ! "$(PYTHON)" -c '$(NEW_ENOUGH)'; then \
+		echo "$(PYTHON) is too old or missing: raftkafka needs Python 3.15 or newer." >&2; \
 		exit 1; \
 	fi
 	@if ! "$(PYTHON)" -c 'import ensurepip, venv' 2>/dev/null; then \

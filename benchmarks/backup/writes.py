@@ -96,7 +96,7 @@ def _turn(plan: Plan, store: Store, sites: tuple[Site, Site], loads: tuple[Load,
     before = time.monotonic(), on.cpu_s(), cpu_s(store.pid)
     on.until_saved(before[0])
     on.brokers.wait_until_idle()  # a merge follows its point
-    waited_s, nodes_s, store_s = map(sub, (time.monotonic(), on.cpu_s(), cpu_s(store.pid)), before)
+    waited_s, nodes_s, store_s = map(sub, (time.monotonic(), on.cpu_s(), cpu_s(store.pid)), before, strict=True)
     os.sync()
     without, usual_s = loads[0].produce(TURN * every_s), off.cpu_s()
     time.sleep(waited_s)  # what an idle cluster uses in that time is not the backup's work

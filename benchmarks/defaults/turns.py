@@ -9,7 +9,7 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from statistics import median
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from benchmarks.comparison import BROKERS, quotient
 from benchmarks.figures import Figure
@@ -36,8 +36,6 @@ _SERVICE_PARTITIONS: Final = 99
 _WARMING_RECORDS_PER_S: Final = 4 * RECORDS_PER_S
 """At the service's own rate, a JVM compiles so slowly that its compilers look idle long before they have finished."""
 _FIRST_TURN_S: Final = 0.5
-
-_T = TypeVar("_T")
 
 
 class Side(NamedTuple):
@@ -103,10 +101,10 @@ def _service(plan: Plan, name: str, sides: Sequence[Side]) -> list[Figure]:
     return [figure_of(f"{name} {rank}", "ms", f"{rank}_ms", delays, warm_up) for rank in ("p50", "p99")]
 
 
-def take_turns(plan: Plan, sides: Sequence[Side], plays: Sequence[Callable[[float], _T]]) -> list[list[_T]]:
+def take_turns[T](plan: Plan, sides: Sequence[Side], plays: Sequence[Callable[[float], T]]) -> list[list[T]]:
     """The results of each side. A short first turn creates the files, and does not count."""
 
-    def turn(play: Callable[[float], _T], seconds: float) -> _T:
+    def turn(play: Callable[[float], T], seconds: float) -> T:
         # Otherwise raftkafka's syncs would wait for the bytes that Kafka has left in the page cache.
         os.sync()
         for side in sides:

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from itertools import count
 from random import Random
-from typing import Final, TypeVar
+from typing import Final
 from uuid import uuid4
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
@@ -23,8 +23,6 @@ _WAITED_STEP: Final = 5
 """Each waiting consumer's partitions begin this far after those of the previous one."""
 _POLL_S: Final = 0.1
 _TIMEOUT_S: Final = 60
-
-_T = TypeVar("_T")
 
 
 class Applications:
@@ -198,7 +196,7 @@ def _sleep_until(due_s: float) -> None:
     time.sleep(max(0, due_s - time.monotonic()))
 
 
-def _at_once(calls: Sequence[Callable[[], _T]]) -> list[_T]:
+def _at_once[T](calls: Sequence[Callable[[], T]]) -> list[T]:
     """Run each call in a thread of its own, and return the results."""
     with ThreadPoolExecutor(max(1, len(calls))) as threads:
         return [future.result() for future in [threads.submit(call) for call in calls]]

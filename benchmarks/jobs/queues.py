@@ -7,7 +7,7 @@ import site
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from importlib import import_module
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from benchmarks.jobs.ledger import Job, number_in
 from benchmarks.jobs.programs import pika_directory
@@ -15,8 +15,6 @@ from raftkafka.client import Admin, AlterableConfig, ConfigResource, Consumer, P
 
 NODES: Final = 3
 DELIVERIES_MAX: Final = 5
-
-_Result = TypeVar("_Result")
 
 
 class Queue(Protocol):
@@ -108,7 +106,7 @@ class QuorumQueue:
     def _connect(self, address: str) -> Any:
         return self._pika.BlockingConnection(self._pika.URLParameters(f"amqp://{address}?heartbeat=0"))
 
-    async def _call(self, function: Callable[[], _Result]) -> _Result:
+    async def _call[Result](self, function: Callable[[], Result]) -> Result:
         async with self._in_use:
             return await asyncio.to_thread(function)
 

@@ -11,7 +11,7 @@ from contextlib import ExitStack
 from io import BufferedReader
 from pathlib import Path
 from struct import iter_unpack, pack, unpack, unpack_from
-from typing import Final, TypeVar
+from typing import Final
 
 from benchmarks.load.script import PARTITION_FETCH_BYTES, Leaders, frame, text
 from raftkafka.model.rights import ITERATIONS_MIN, ScramMechanism
@@ -22,7 +22,6 @@ _TOPIC: Final = 2
 _PREFIXED: Final = 4
 _ALLOW: Final = 3
 _NO_TAGS: Final = b"\0"
-_T = TypeVar("_T")
 
 
 class RefusedError(Exception):
@@ -135,7 +134,7 @@ def _check(what: str, error: int) -> None:
         raise RefusedError(f"{what} failed with error code {error}")
 
 
-def _retry(ask: Callable[[], _T]) -> _T:
+def _retry[T](ask: Callable[[], T]) -> T:
     """Brokers refuse requests while they register, open logs or fetch their first producer ids."""
     deadline = time.monotonic() + TIMEOUT_S
     while True:

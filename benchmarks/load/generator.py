@@ -134,7 +134,7 @@ class Load:
             said = process.stdout.readline()
             before = _times_s(pids)
             said += process.stdout.read()
-            used_s, compiled_s, lost_s = map(sub, _times_s(pids), before)
+            used_s, compiled_s, lost_s = map(sub, _times_s(pids), before, strict=True)
         if process.returncode:
             raise LoadError(f"{api}: {said.decode().removeprefix('connected').strip()}")
         requests, batches, _, seconds, client_s = map(float, said.split()[1:])

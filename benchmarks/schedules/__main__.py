@@ -10,7 +10,7 @@ from itertools import pairwise
 from pathlib import Path
 from random import Random
 from statistics import median
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from benchmarks.figures import percentile
 from benchmarks.nodes import NodeProcess, all_ready, bootstrap, cluster
@@ -29,8 +29,6 @@ _LEAD_S: Final = 2.0
 """How long before its time a record is written at the latest."""
 _IDLE_SHARE: Final = 0.1
 """A node that uses less of a core has read its log."""
-
-_T = TypeVar("_T")
 
 
 class Plan(NamedTuple):
@@ -182,8 +180,8 @@ def _other_writes(nodes: list[NodeProcess], plan: Plan) -> Iterator[Line]:
     yield Line("their ratio, the median of the turns", median(it / plain for plain, it in turns), at_least=0.95)
 
 
-def _ask(nodes: list[NodeProcess], call: Callable[[Admin], Awaitable[_T]]) -> _T:
-    async def ask() -> _T:
+def _ask[T](nodes: list[NodeProcess], call: Callable[[Admin], Awaitable[T]]) -> T:
+    async def ask() -> T:
         async with Admin(bootstrap(nodes), default_api_timeout_ms=int(READING_MAX_S * 1000)) as admin:
             return await call(admin)
 

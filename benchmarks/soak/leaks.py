@@ -51,7 +51,7 @@ async def _soak(nodes: list[NodeProcess], churn: Churn, seconds: float, judges_m
     async with asyncio.TaskGroup() as tasks:
         watching = tasks.create_task(_watch(nodes, churn, seconds))
         await churn.run(lambda: not watching.done())
-    ends = await asyncio.gather(*map(partial(_after_rest, nodes), nodes, starts))
+    ends = await asyncio.gather(*map(partial(_after_rest, nodes), nodes, starts, strict=True))
     _report("end", nodes, churn)
     counts = churn.counts
     figures = [at_most(counts["visitors"] // 20, "soak: refused", "visitors", counts["refused visitors"], dict(counts))]

@@ -105,7 +105,7 @@ class TokenCheck:
             return None
         try:
             status = os.stat(self._path)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None  # the read reports the cause
         return status.st_ino, status.st_mtime_ns, status.st_size
 

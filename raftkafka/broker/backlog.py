@@ -9,32 +9,28 @@ import asyncio
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from typing import ParamSpec
 
-from raftkafka.broker.turns import Turns, in_slices, turns
+from raftkafka.broker.turns import in_slices, turns
 from raftkafka.model.slices import pause
-
-_P = ParamSpec("_P")
 
 
 class Backlog:
     """Invariant: a step begins only after the previous one has returned, even if that one pauses at yield points."""
 
-    __slots__ = ("_is_working", "_scheduler", "_steps")
+    __slots__ = ("_is_working", "_steps")
 
     def __init__(self) -> None:
         self._steps: deque[Callable[[], object]] = deque()
         self._is_working = False
-        self._scheduler: Turns | None = None  # kept, because `turns` makes a system call on Python 3.11
 
-    def add(self, step: Callable[_P, object], /, *arguments: _P.args, **named: _P.kwargs) -> None:
+    def add[**P](self, step: Callable[P, object], /, *arguments: P.args, **named: P.kwargs) -> None:
         """The step may run before this returns. Its exceptions go to the loop's handler."""
         self._steps.append(partial(step, *arguments, **named))
         if not self._is_working:
             self._is_working = True
             in_slices(self._work)
 
-    def add_soon(self, step: Callable[_P, object], /, *arguments: _P.args, **named: _P.kwargs) -> None:
+    def add_soon[**P](self, step: Callable[P, object], /, *arguments: P.args, **named: P.kwargs) -> None:
         """As `add`, but the step runs in the scheduler's next turn, with the other work of that turn.
 
         The steps of many backlogs, and the connections that they wake, then share one switch to a greenlet.
@@ -50,7 +46,7 @@ class Backlog:
         if self._is_working:
             self._steps.append(step)
             return
-        scheduler = self._scheduler = self._scheduler or turns()
+        scheduler = turns()
         self._is_working = True
         try:
             if not scheduler.run_if_time_left(step):

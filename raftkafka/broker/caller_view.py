@@ -27,7 +27,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.election import Rules
 from raftkafka.metadata.image import ALL_BROKERS, Image
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.acls import DescribeAcls
 from raftkafka.model.api.cluster import DescribeCluster, DescribeQuorumResponse, Metadata
 from raftkafka.model.api.configs import DescribeConfigs
@@ -117,11 +117,11 @@ class View:
         self._services = views.services
         self._context = context
 
-    async def ask(self, request: Request[ResponseT_co]) -> ResponseT_co:
+    async def ask[Reply: Response](self, request: Request[Reply]) -> Reply:
         outcome = await in_slices(self._views.dispatch, self._context, request)
         assert outcome is not None, "only Produce has no answer"
         response = await outcome.sliced_result() if isinstance(outcome, Pending) else outcome
-        return cast(ResponseT_co, response)  # The handler was chosen by the class of the request.
+        return cast(Reply, response)  # The handler was chosen by the class of the request.
 
     def offers(self, operation: int, resource_type: int, name: str = CLUSTER_NAME) -> bool:
         authorizer = self._views.authorizer

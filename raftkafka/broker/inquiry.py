@@ -7,9 +7,8 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable
-from typing import Generic
 
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ApiError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId
@@ -24,24 +23,24 @@ class NoResponse:
 
 
 @frozen
-class Answers(Generic[ResponseT_co]):
+class Answers[Reply: Response = Response]:
     """The outcome of a request to several nodes. Each node is in exactly one field, in the order of the ids."""
 
-    responses: dict[NodeId, ResponseT_co]
+    responses: dict[NodeId, Reply]
     silent: tuple[NodeId, ...]
     """The nodes that are unreachable or slow, or have refused the request."""
 
 
-async def ask_nodes(
-    peers: Peers, node_ids: Iterable[NodeId], request: Request[ResponseT_co], *, timeout_s: float, purpose: str
-) -> Answers[ResponseT_co]:
+async def ask_nodes[Reply: Response](
+    peers: Peers, node_ids: Iterable[NodeId], request: Request[Reply], *, timeout_s: float, purpose: str
+) -> Answers[Reply]:
     """Send `request` to all these nodes at once, and wait at most `timeout_s` for them."""
     asked = sorted(node_ids)
     outcomes = await asyncio.gather(
         *[ask_node(peers, each, request, timeout_s=timeout_s, purpose=purpose) for each in asked]
     )
 
-    responses: dict[NodeId, ResponseT_co] = {}
+    responses: dict[NodeId, Reply] = {}
     silent: list[NodeId] = []
     for node_id, outcome in zip(asked, outcomes, strict=True):
         if isinstance(outcome, NoResponse):
@@ -51,15 +50,15 @@ async def ask_nodes(
     return Answers(responses=responses, silent=tuple(silent))
 
 
-async def ask_node(
+async def ask_node[Reply: Response](
     peers: Peers,
     node_id: NodeId,
-    request: Request[ResponseT_co],
+    request: Request[Reply],
     *,
     timeout_s: float,
     purpose: str,
     extends_timeout: bool = False,
-) -> ResponseT_co | NoResponse:
+) -> Reply | NoResponse:
     """Send `request` to one node, on the connection for `purpose`.
 
     The timeout between nodes grows while they stall (docs/design/raft.md), but that of a waiting client does not. So

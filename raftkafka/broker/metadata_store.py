@@ -10,7 +10,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from raftkafka.broker.turns import in_reserved_slices, in_slices
 from raftkafka.metadata import snapshot
@@ -29,15 +29,14 @@ _log = logging.getLogger("raftkafka.metadata")
 
 Listener = Callable[[Image, Changes], None]
 OutcomeListener = Callable[[RaftIndex, tuple[Outcome, ...]], None]
-_T = TypeVar("_T")
 
 
-class _Ahead(Generic[_T]):
+class _Ahead[T]:
     """One call of a pure function of an image, made in slices before its result is needed."""
 
-    def __init__(self, function: Callable[..., _T]) -> None:
+    def __init__(self, function: Callable[..., T]) -> None:
         self._function = function
-        self._call: tuple[Image, tuple[Any, ...], asyncio.Future[_T]] | None = None
+        self._call: tuple[Image, tuple[Any, ...], asyncio.Future[T]] | None = None
 
     def is_ready(self, when_ready: Callable[[], None], image: Image, *arguments: object) -> bool:
         result = self._begun(image, arguments)
@@ -49,21 +48,21 @@ class _Ahead(Generic[_T]):
                 result.add_done_callback(lambda _: when_ready())
         return result.done()
 
-    def peek(self, image: Image, *arguments: object) -> _T:
+    def peek(self, image: Image, *arguments: object) -> T:
         """As `take`, but the result is kept for it."""
-        result: asyncio.Future[_T] = asyncio.get_running_loop().create_future()
+        result: asyncio.Future[T] = asyncio.get_running_loop().create_future()
         result.set_result(self.take(image, *arguments))
         self._call = image, arguments, result
         return result.result()
 
-    def take(self, image: Image, *arguments: object) -> _T:
+    def take(self, image: Image, *arguments: object) -> T:
         """The result, which is computed now unless it is ready."""
         result = self._begun(image, arguments)
         ready = result if result is not None and result.done() else None
         self._drop()
         return self._function(image, *arguments) if ready is None else ready.result()
 
-    def _begun(self, image: Image, arguments: tuple[object, ...]) -> asyncio.Future[_T] | None:
+    def _begun(self, image: Image, arguments: tuple[object, ...]) -> asyncio.Future[T] | None:
         call = self._call
         return call[2] if call is not None and call[0] is image and call[1] == arguments else None
 
@@ -116,7 +115,7 @@ class MetadataStore:
         """The image that `restore` would install. It is empty if the snapshot is unreadable, which `restore` reports."""
         try:
             return self._restoring.peek(self.image, snapshot)[0]
-        except (CorruptionError, UnknownCommandError):
+        except CorruptionError, UnknownCommandError:
             return Image.empty()
 
     def apply(self, index: RaftIndex, command: bytes) -> ErrorCode:
@@ -203,7 +202,7 @@ class MetadataStore:
             del self._waiters[waiter]
         return True
 
-    async def wait_for_each(self, rows: Iterable[_T], shows: Callable[[Image, _T], bool], *, timeout_s: float) -> None:
+    async def wait_for_each[T](self, rows: Iterable[T], shows: Callable[[Image, T], bool], *, timeout_s: float) -> None:
         """Wait until the image has shown every row, for at most `timeout_s`. A change checks only the first missing row.
 
         `rows` is read in slices, so it may be a lazy iterator.

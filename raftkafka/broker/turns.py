@@ -17,7 +17,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from functools import cached_property, partial
-from typing import Any, Final, ParamSpec, TypeVar
+from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from greenlet import GreenletExit, getcurrent, greenlet
@@ -42,9 +42,6 @@ BURST: Final = 32
 """With more new jobs than this, they no longer begin in order. Work from `start` always does."""
 IDLE_MAX: Final = 4
 """Greenlets are reused, because creating one costs more than a small request."""
-
-_T = TypeVar("_T")
-_P = ParamSpec("_P")
 
 
 class Job:
@@ -130,7 +127,7 @@ class Turns:
     def job(self) -> Job:
         return Job(self._pause_if_due)
 
-    def start(self, function: Callable[[], _T]) -> asyncio.Future[_T]:
+    def start[T](self, function: Callable[[], T]) -> asyncio.Future[T]:
         """Run `function`, beginning at once if the turn has time left. The future of short work is then already done.
 
         Work that other work starts begins when that slice has ended. Cancelling the future raises CancelledError at the
@@ -304,7 +301,7 @@ class Turns:
             self._levels[job.level].append(job)
 
 
-def _settle(result: asyncio.Future[_T], function: Callable[[], _T]) -> None:
+def _settle[T](result: asyncio.Future[T], function: Callable[[], T]) -> None:
     try:
         if not result.done():
             value = function()
@@ -332,11 +329,11 @@ def turns() -> Turns:
     return found
 
 
-def in_slices(function: Callable[_P, _T], /, *arguments: _P.args, **named: _P.kwargs) -> asyncio.Future[_T]:
+def in_slices[**P, T](function: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> asyncio.Future[T]:
     """`await in_slices(function, ...)` calls the function, and lets others run at its yield points."""
     return turns().start(partial(function, *arguments, **named))
 
 
-def in_reserved_slices(function: Callable[_P, _T], /, *arguments: _P.args, **named: _P.kwargs) -> asyncio.Future[_T]:
+def in_reserved_slices[**P, T](function: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> asyncio.Future[T]:
     """As `in_slices`, for deciding and applying metadata: a failover must not queue behind the requests of clients."""
     return turns().reserved.start(partial(function, *arguments, **named))

@@ -10,7 +10,7 @@ import json
 import os
 from collections.abc import Iterable, Iterator
 from dataclasses import asdict
-from typing import Any, TypeVar
+from typing import Any
 
 from raftkafka.capture.contents import (
     Capture,
@@ -25,8 +25,6 @@ from raftkafka.model.errors import CorruptionError
 from raftkafka.model.topics import INTERNAL_TOPICS, why_illegal
 from raftkafka.record.header import crc_ok, iter_headers
 from raftkafka.settings.values import INT64_MAX
-
-_Value = TypeVar("_Value")
 
 
 def write_header(
@@ -129,7 +127,7 @@ def _fields(fields: Any, **kinds: type) -> dict[str, Any]:
     return {key: _field(fields, key, kind) for key, kind in kinds.items()}
 
 
-def _field(fields: Any, key: str, kind: type[_Value]) -> _Value:
+def _field[Value](fields: Any, key: str, kind: type[Value]) -> Value:
     value = fields.get(key) if isinstance(fields, dict) else None
     in_range = not isinstance(value, int) or 0 <= value <= INT64_MAX
     if type(value) is not kind or not in_range:

@@ -51,7 +51,7 @@ class Mask:
         try:
             document = json.loads(text, parse_float=self._float, parse_constant=self._float)
             return prefix + json.dumps(self._json(document), separators=(",", ":")).encode()
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return self._binary(content) if prefix or _CONTROL.search(text) else self._text(content)
 
     def _json(self, value: Any) -> Any:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from raftkafka.capture.contents import CaptureError, GroupOffset
 from raftkafka.client.connection.address import parse_bootstrap
@@ -28,8 +28,6 @@ _INHERITED_CONFIGS: Final = frozenset(
     {"cleanup.policy", "compression.type", "max.message.bytes", "message.timestamp.type"}
 )
 """Clients notice these, so they are captured even where the topic inherits them from the broker."""
-
-_Result = TypeVar("_Result")
 
 
 class Fetched(NamedTuple):
@@ -128,7 +126,7 @@ class Source:
 
         return await self._retried(attempt)
 
-    async def _retried(self, attempt: Callable[[], Awaitable[_Result]]) -> _Result:
+    async def _retried[Result](self, attempt: Callable[[], Awaitable[Result]]) -> Result:
         deadline = time.monotonic() + self._timeout_s
         first = True
         while True:
@@ -151,7 +149,7 @@ class Source:
         return self._known[topic]
 
 
-def _raised(found: _Result | ApiError) -> _Result:
+def _raised[Result](found: Result | ApiError) -> Result:
     if not isinstance(found, ApiError):
         return found
     if found.code is ErrorCode.OFFSET_OUT_OF_RANGE:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from raftkafka.cli.cluster_choice import check_destination
 from raftkafka.cli.conflicts import was_typed
@@ -12,8 +12,6 @@ from raftkafka.operations.admin_clients import client_as_node, new_client, start
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
-
-_Result = TypeVar("_Result")
 
 
 @asynccontextmanager
@@ -38,26 +36,26 @@ def client_of(bootstrap_server: str, timeout_ms: int, *, server_properties: str 
     return client_as_node(server_properties, timeout_ms, among=typed)
 
 
-def with_admin(
-    bootstrap_server: str, timeout_ms: int, call: Callable[[Admin], Awaitable[_Result]], properties: str | None = None
-) -> _Result:
+def with_admin[Result](
+    bootstrap_server: str, timeout_ms: int, call: Callable[[Admin], Awaitable[Result]], properties: str | None = None
+) -> Result:
     """Run a call within `admin_of`. `properties` is its `server_properties`."""
     from raftkafka.terminal.session import run
 
-    async def asked() -> _Result:
+    async def asked() -> Result:
         async with admin_of(bootstrap_server, timeout_ms, server_properties=properties) as admin:
             return await call(admin)
 
     return run(asked())
 
 
-def ask(bootstrap_server: str, timeout_ms: int, call: Callable[[Admin], Awaitable[_Result]]) -> _Result:
+def ask[Result](bootstrap_server: str, timeout_ms: int, call: Callable[[Admin], Awaitable[Result]]) -> Result:
     """Run a call that may take long, with a notice only if the cluster itself is slow to respond."""
     from raftkafka.terminal.session import run, told_when_slow
 
     servers, client = client_of(bootstrap_server, timeout_ms)
 
-    async def asked() -> _Result:
+    async def asked() -> Result:
         async with client as admin:
             with told_when_slow(servers, timeout_ms):
                 await admin.known_topics(())

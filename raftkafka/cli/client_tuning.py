@@ -75,7 +75,7 @@ def tuning(given: Mapping[str, str], context: click.Context) -> dict[str, Any]:
             continue
         try:
             arguments[key.replace(".", "_")] = parsers[key](properties.take(key) or "")
-        except (ValueError, ConfigurationError):
+        except ValueError, ConfigurationError:
             unused.append(f"{key} (its value is unusable)")
     # A script may read stderr, and cron mails it.
     if unused and sys.stderr.isatty():

@@ -7,14 +7,12 @@ the environment are defaults, and conflict with nothing.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 import click
 
 from raftkafka.terminal.output import say
 
-Key = TypeVar("Key")
-Value = TypeVar("Value")
 Pairs = Mapping[str, Sequence[tuple[str, str]]]
 """Pairs of options, by the command or group that has them. `--name=value` matches only that value."""
 
@@ -77,7 +75,7 @@ def check_options(typed: Sequence[Typed], context: click.Context) -> None:
         say(f"{one} has no effect with {other}")
 
 
-def one_value_each(pairs: Iterable[tuple[Key, Value]], hint: str) -> dict[Key, Value]:
+def one_value_each[Key, Value](pairs: Iterable[tuple[Key, Value]], hint: str) -> dict[Key, Value]:
     """Collect KEY=VALUE arguments. Raises BadParameter if a key has two values, and omits them: they may be secret."""
     found: dict[Key, Value] = {}
     for key, value in pairs:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TypeVar
 
 from raftkafka.cli.command_config import client_options
 from raftkafka.cli.conflicts import was_typed
@@ -18,12 +17,10 @@ from raftkafka.model.context import ANONYMOUS
 from raftkafka.operations.cluster_file.connection import Operator, connect_if_current
 from raftkafka.terminal.session import run, told_when_slow
 
-_Result = TypeVar("_Result")
 
-
-def with_current_admin(
-    servers: str, timeout_ms: int, server_properties: str | None, call: Callable[[Admin, Operator], Awaitable[_Result]]
-) -> _Result:
+def with_current_admin[Result](
+    servers: str, timeout_ms: int, server_properties: str | None, call: Callable[[Admin, Operator], Awaitable[Result]]
+) -> Result:
     """Run a call that may take long. The arguments are the options of the command."""
     connect: Connect
     if server_properties is not None:
@@ -38,7 +35,7 @@ def with_current_admin(
         is_anonymous = security.tls is None and security.login is None
         operator = Operator(user=ANONYMOUS if is_anonymous else options.get("sasl_plain_username"))
 
-    async def asked() -> _Result:
+    async def asked() -> Result:
         checked = partial(connect_if_current, connect, operator, timeout_ms / 1000)
         async with Admin(servers, connect=checked, default_api_timeout_ms=timeout_ms) as admin:
             with told_when_slow(servers, timeout_ms):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 
@@ -14,10 +14,8 @@ from raftkafka.terminal.output import say
 
 DEFAULT_TIMEOUT_MS: Final = 15_000
 
-Command = TypeVar("Command", bound=Callable[..., Any])
 
-
-def bootstrap_option(command: Command) -> Command:
+def bootstrap_option[Command: Callable[..., Any]](command: Command) -> Command:
     """`bootstrap_server`: host:port, comma separated. `cluster_choice` derives it from these three options."""
     command = click.option(
         "--profile",
@@ -59,7 +57,7 @@ def profile_names(context: click.Context, parameter: click.Parameter, beginning:
     return [name for name in profiles.names() if name.startswith(beginning)]
 
 
-def node_option(command: Command) -> Command:
+def node_option[Command: Callable[..., Any]](command: Command) -> Command:
     """`server_properties`: a path, or None."""
     return click.option(
         "--server-properties",
@@ -68,7 +66,7 @@ def node_option(command: Command) -> Command:
     )(command)
 
 
-def timeout_option(command: Command) -> Command:
+def timeout_option[Command: Callable[..., Any]](command: Command) -> Command:
     """`timeout_ms`: milliseconds, at least 1."""
     return click.option(
         "--timeout-ms",
@@ -80,14 +78,14 @@ def timeout_option(command: Command) -> Command:
     )(command)
 
 
-def json_option(command: Command) -> Command:
+def json_option[Command: Callable[..., Any]](command: Command) -> Command:
     """`json`: a flag."""
     return click.option(
         "--json", is_flag=True, help="Print JSON (documented in docs/reference/cli-json.md) instead of text."
     )(command)
 
 
-def cluster_options(command: Command) -> Command:
+def cluster_options[Command: Callable[..., Any]](command: Command) -> Command:
     """`bootstrap_server`, `timeout_ms` and `json`, for a command that asks the cluster and prints a result."""
     return bootstrap_option(timeout_option(json_option(command)))
 

@@ -7,13 +7,12 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
 from raftkafka.cli.admin import client_of
 from raftkafka.cli.cluster_choice import profile_in_use
-from raftkafka.cli.options import Command
 from raftkafka.operations.admin_clients import started
 from raftkafka.terminal.output import printable, say
 
@@ -29,7 +28,7 @@ _POLL_S: Final = 0.05
 _ANSWER_BYTES_MAX: Final = 4_096
 
 
-def yes_option(command: Command) -> Command:
+def yes_option[Command: Callable[..., Any]](command: Command) -> Command:
     """--yes, for a command that calls `confirm_deletion`. The command gets no parameter for it."""
 
     def remember(context: click.Context, parameter: click.Parameter, is_given: bool) -> None:

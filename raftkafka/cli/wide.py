@@ -7,13 +7,12 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
+from typing import Any
 
 import click
 
-from raftkafka.cli.options import Command
 
-
-def wide_option(details: str) -> Callable[[Command], Command]:
+def wide_option[Command: Callable[..., Any]](details: str) -> Callable[[Command], Command]:
     """`wide`: whether the option is given or stdout is a terminal."""
     return click.option(
         "--wide",

@@ -24,12 +24,10 @@ from inspect import (
 )
 from queue import SimpleQueue
 from types import coroutine
-from typing import Any, TypeVar
-
-_Record = TypeVar("_Record")
+from typing import Any
 
 
-def check_handler(handler: Callable[[_Record], object]) -> None:
+def check_handler[Record](handler: Callable[[Record], object]) -> None:
     """Raises TypeError."""
     if not callable(handler):
         raise TypeError(f"the handler must be a function, not {type(handler).__name__}")
@@ -42,7 +40,7 @@ def check_handler(handler: Callable[[_Record], object]) -> None:
             raise TypeError(f"the handler must take one argument, the record: {error}") from None
 
 
-def is_async(handler: Callable[[_Record], object]) -> bool:
+def is_async[Record](handler: Callable[[Record], object]) -> bool:
     """Whether the handler runs on the event loop. Any other runs in a thread, and may block."""
     return iscoroutinefunction(handler) or iscoroutinefunction(type(handler).__call__)
 
@@ -57,7 +55,7 @@ async def complete(result: object) -> None:
 
 
 @coroutine
-def in_own_context(work: Awaitable[object]) -> Generator[Any, Any, None]:
+def in_own_context(work: Awaitable[object]) -> Generator[Any, Any]:
     """Await `work` in a copy of the current context. A task would do the same, but costs two turns of the loop."""
     context, steps = copy_context(), work.__await__()
     resume: Callable[[Any], Any] = steps.send
@@ -106,7 +104,7 @@ class HandlerThreads:
         self._idle = threading.Semaphore(0)
         self._count = 0
 
-    def submit(self, handler: Callable[[_Record], object], record: _Record) -> Future[object]:
+    def submit[Record](self, handler: Callable[[Record], object], record: Record) -> Future[object]:
         if not self._idle.acquire(blocking=False):
             HandlerThread(self._serve, f"raftkafka-handler_{self._count}").start()
             self._count += 1
@@ -139,7 +137,7 @@ class HandlerThreads:
 def without_stop_iteration(call: Callable[[], object]) -> object:
     try:
         return call()
-    except StopIteration as error:  # a future of Python 3.11 refuses it, and would never end
+    except StopIteration as error:  # a future cannot carry it
         raise RuntimeError("the handler raised StopIteration") from error
 
 

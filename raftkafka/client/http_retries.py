@@ -12,7 +12,7 @@ import time
 from collections.abc import Awaitable, Callable
 from math import inf
 from random import Random
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.client.http_failures import ServiceError
 from raftkafka.model.backoff import Backoff, Jitter
@@ -24,8 +24,6 @@ REFUSAL_BACKOFF: Final = Backoff(first_s=1.0, max_s=60.0)
 """Services lock out a client whose secret they refuse too often."""
 ATTEMPTS_MAX: Final = 6
 """The attempts of one call. With the default back-off they take about 3 s."""
-
-_T = TypeVar("_T")
 
 
 @frozen
@@ -71,7 +69,7 @@ class Retries:
         delay_s = backoff.delay_s(self._failures, self._timing.random)
         self._ready_at = self._timing.now() + max(delay_s, failure.retry_after_s)
 
-    async def run(self, attempt: Callable[[], Awaitable[_T]], *, within_s: float) -> _T:
+    async def run[T](self, attempt: Callable[[], Awaitable[T]], *, within_s: float) -> T:
         """The result of the first attempt that succeeds. No attempt begins later than `within_s` from now.
 
         Raises ServiceError: the last failure, which may be that of an earlier call.

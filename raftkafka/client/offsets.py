@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from raftkafka.client.connection.router import Router
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.delete_records import (
     DeleteRecords,
     DeleteRecordsPartition,
@@ -28,10 +28,9 @@ from raftkafka.model.ids import NO_NODE, LeaderEpoch, NodeId, Offset, PartitionI
 
 Targets = Mapping[TopicPartition, TimestampMs]
 Found = dict[TopicPartition, ListOffsetsPartitionResponse]
-_Target = TypeVar("_Target", bound=int)
-Row = tuple[TopicId, PartitionIndex, LeaderEpoch, _Target]
+type Row[Target] = tuple[TopicId, PartitionIndex, LeaderEpoch, Target]
 """One partition's entry in a request."""
-_Part = dict[TopicPartition, Row[_Target]]
+type _Part[Target] = dict[TopicPartition, Row[Target]]
 
 ROWS_MAX: Final = 1_000
 """Encoding a larger request would hold the event loop for long."""
@@ -40,9 +39,6 @@ ROWS_MAX: Final = 1_000
 class PartitionAnswer(Protocol):
     @property
     def error_code(self) -> ErrorCode: ...
-
-
-_Answer = TypeVar("_Answer", bound=PartitionAnswer)
 
 
 async def list_offsets(router: Router, targets: Targets, *, timeout_s: float, isolation_level: int = 0) -> Found:
@@ -125,16 +121,16 @@ async def fetch_once(
     return (await ask_leaders(router, {place: Offset(offset)}, request, answers, timeout_s=timeout_s))[place]
 
 
-async def ask_leaders(
+async def ask_leaders[Reply: Response, Target: int, Answer: PartitionAnswer](
     router: Router,
-    targets: Mapping[TopicPartition, _Target],
-    request: Callable[[Sequence[Row[_Target]]], Request[ResponseT_co]],
-    answers: Callable[[ResponseT_co], tuple[_Answer, ...]],
+    targets: Mapping[TopicPartition, Target],
+    request: Callable[[Sequence[Row[Target]]], Request[Reply]],
+    answers: Callable[[Reply], tuple[Answer, ...]],
     *,
     timeout_s: float,
     broker: NodeId | None = None,
     may_repeat: bool = True,
-) -> dict[TopicPartition, _Answer]:
+) -> dict[TopicPartition, Answer]:
     """Return each partition's result from its leader, or from `broker`. `targets` holds the arguments for `request`.
 
     Retries for up to `timeout_s` while leadership moves. Unless `may_repeat`, a lost response is an error.
@@ -143,11 +139,11 @@ async def ask_leaders(
         ApiError: the request is refused, or REQUEST_TIMED_OUT.
     """
     targets = dict(targets)  # the caller may change its mapping while this call waits
-    found: dict[TopicPartition, _Answer] = {}
+    found: dict[TopicPartition, Answer] = {}
     reason = "no leader is known"
     silent: set[NodeId] = set()  # the leaders whose answers are outstanding
 
-    async def ask(leader: NodeId, part: _Part[_Target]) -> tuple[dict[TopicPartition, _Answer], str]:
+    async def ask(leader: NodeId, part: _Part[Target]) -> tuple[dict[TopicPartition, Answer], str]:
         """Return this leader's results, and the reason for any that are missing."""
         rows = list(part.values())
         try:
@@ -157,7 +153,7 @@ async def ask_leaders(
         except RaftKafkaError as error:
             return {}, str(error)
         silent.add(leader)
-        answered: list[_Answer] = []
+        answered: list[Answer] = []
         try:
             for at in range(0, len(rows), ROWS_MAX):
                 answered += answers(await channel.request(request(rows[at : at + ROWS_MAX]), timeout_s=timeout_s))
@@ -194,15 +190,15 @@ async def ask_leaders(
     return found
 
 
-async def _by_leader(
-    router: Router, targets: Iterable[tuple[TopicPartition, _Target]], broker: NodeId | None
-) -> dict[NodeId, _Part[_Target]]:
+async def _by_leader[Target: int](
+    router: Router, targets: Iterable[tuple[TopicPartition, Target]], broker: NodeId | None
+) -> dict[NodeId, _Part[Target]]:
     """Group the partitions by leader. Leaderless partitions wait for the next round.
 
     Raises:
         ApiError: a topic or partition does not exist, or every node refuses it.
     """
-    by_leader: dict[NodeId, _Part[_Target]] = {}
+    by_leader: dict[NodeId, _Part[Target]] = {}
     for count, (tp, target) in enumerate(targets, 1):
         if count % ROWS_MAX == 0:
             await sleep(0)
@@ -217,14 +213,16 @@ async def _by_leader(
     return by_leader
 
 
-def _row(router: Router, tp: TopicPartition, target: _Target) -> Row[_Target]:
+def _row[Target: int](router: Router, tp: TopicPartition, target: Target) -> Row[Target]:
     topic = router.view.topic(tp.topic)
     assert topic is not None, "a leader was found for it"
     return topic.topic_id, PartitionIndex(tp.partition), topic.partitions[tp.partition].leader_epoch, target
 
 
-def _sort(asked: _Part[_Target], answers: Sequence[_Answer]) -> tuple[dict[TopicPartition, _Answer], str]:
-    found: dict[TopicPartition, _Answer] = {}
+def _sort[Target: int, Answer: PartitionAnswer](
+    asked: _Part[Target], answers: Sequence[Answer]
+) -> tuple[dict[TopicPartition, Answer], str]:
+    found: dict[TopicPartition, Answer] = {}
     reason = ""
     for tp, answer in zip(asked, answers, strict=True):
         if answer.error_code is ErrorCode.NONE:

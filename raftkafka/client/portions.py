@@ -13,7 +13,7 @@ from collections import OrderedDict
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from functools import partial
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from raftkafka.client.types import TopicPartition
 from raftkafka.record.compression import UNFOLDED_BYTES_MAX
@@ -30,25 +30,24 @@ HEAVY_BYTES: Final = 4 * PORTION_BYTES
 """A section or a portion of more than this is heavy."""
 _ENTRIES_MAX: Final = 2_048
 
-_T = TypeVar("_T")
 _Key = tuple[TopicPartition, BatchHeader]
 """The header has the checksum, so a topic that was created again has other keys."""
 
 
-class _Kept(Generic[_T]):
+class _Kept[T]:
     """The values that were used last, up to a number of bytes."""
 
     def __init__(self, bytes_max: int) -> None:
-        self._entries: OrderedDict[_Key, tuple[_T, int]] = OrderedDict()
+        self._entries: OrderedDict[_Key, tuple[T, int]] = OrderedDict()
         self._free_bytes = bytes_max
 
-    def get(self, key: _Key) -> _T | None:
+    def get(self, key: _Key) -> T | None:
         if key not in self._entries:
             return None
         self._entries.move_to_end(key)
         return self._entries[key][0]
 
-    def put(self, key: _Key, value: _T, size_bytes: int) -> None:
+    def put(self, key: _Key, value: T, size_bytes: int) -> None:
         if key not in self._entries:
             self._entries[key] = value, size_bytes
             self._free_bytes -= size_bytes
@@ -70,7 +69,7 @@ class Portions:
         self._sections: _Kept[memoryview] = _Kept(KEPT_BYTES_MAX)
         self._indexes: _Kept[RecordIndex] = _Kept(INDEX_BYTES_MAX)
 
-    async def run(self, work: Callable[[], _T]) -> _T:
+    async def run[T](self, work: Callable[[], T]) -> T:
         """Call a function that has yield points."""
         await sleep(0)
         return work()

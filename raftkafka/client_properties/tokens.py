@@ -11,7 +11,7 @@ from base64 import b64encode
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 from urllib.parse import quote_plus, urlencode
 
 from raftkafka._input_files import SECRETS, read_url
@@ -23,8 +23,6 @@ from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.text_files import text_of
 from raftkafka.settings.tls import StoreSettings, TlsSettings
-
-_Tls = TypeVar("_Tls")
 
 _PREFIX: Final = "sasl.oauthbearer"
 _URL: Final = f"{_PREFIX}.token.endpoint.url"
@@ -128,12 +126,12 @@ def _exchange(properties: ClientProperties, jaas: Mapping[str, str], url: str) -
     return SourceTokens(url=url, headers=tuple(headers.items()), body=body, timeout_ms=_timeout_ms(properties))
 
 
-def _tls(
+def _tls[Tls](
     properties: ClientProperties,
     jaas: Mapping[str, str],
-    of_properties: Callable[[ClientProperties], _Tls],
-    trusting: Callable[[TlsSettings, list[StoreSettings]], _Tls],
-) -> _Tls | None:
+    of_properties: Callable[[ClientProperties], Tls],
+    trusting: Callable[[TlsSettings, list[StoreSettings]], Tls],
+) -> Tls | None:
     """Kafka takes the `ssl.*` of the token endpoint from the login module, and librdkafka has `https.ca.*`."""
     from raftkafka.client_properties.tls import authorities_of
 

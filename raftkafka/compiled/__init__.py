@@ -22,8 +22,7 @@ LINUX_ONLY: Final = "# Linux only"
 
 def suits_interpreter() -> bool:
     """The modules fill tuples and objects field by field, so they depend on CPython's object layout, and on the GIL."""
-    is_free_threaded = "t" in getattr(sys, "abiflags", "") or not getattr(sys, "_is_gil_enabled", lambda: True)()
-    return sys.implementation.name == "cpython" and (3, 11) <= sys.version_info[:2] < (3, 16) and not is_free_threaded
+    return sys.implementation.name == "cpython" and sys.version_info[:2] == (3, 15) and "t" not in sys.abiflags
 
 
 def modules(platform: str = sys.platform) -> list[str]:
@@ -47,7 +46,7 @@ def obstacle(name: str) -> str | None:
     if not _IS_ON:
         return "RAFTKAFKA_COMPILED is 0; unset it"
     if not suits_interpreter():
-        return "this interpreter is not supported; install CPython 3.11 to 3.15 with the GIL"
+        return "this interpreter is not supported; install CPython 3.15 with the GIL"
     try:
         import_module(f"raftkafka.compiled.{name}")
     except ModuleNotFoundError:

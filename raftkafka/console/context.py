@@ -6,7 +6,6 @@ Invariant: everything in a context acts as one caller, so the brokers have judge
 from __future__ import annotations
 
 from collections.abc import Awaitable
-from typing import TypeVar
 
 from raftkafka.console.clients import Clients
 from raftkafka.console.lag import LagSamples
@@ -21,8 +20,6 @@ from raftkafka.model.errors import RaftKafkaError
 from raftkafka.ports.caller_view import CallerView, Changed
 from raftkafka.schemas.client import RegistryClient
 from raftkafka.schemas.sandbox import Sandbox
-
-_T = TypeVar("_T")
 
 
 class Context:
@@ -72,9 +69,9 @@ class Context:
         self.live.changed(changed)
 
 
-async def or_none(asked: Awaitable[_T]) -> _T | None:
+async def or_none[T](asked: Awaitable[T]) -> T | None:
     """Return the result, or None on failure. For optional figures in an overview."""
     try:
         return await asked
-    except (RaftKafkaError, TimeoutError):
+    except RaftKafkaError, TimeoutError:
         return None

@@ -7,7 +7,7 @@ import json
 import re
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
-from typing import AnyStr, Final, Literal, cast
+from typing import Final, Literal, cast
 from unicodedata import normalize
 
 from raftkafka.broker.turns import in_slices
@@ -121,7 +121,7 @@ def _blocks(raw: bytes) -> Iterator[bytes]:
     return (raw[at : at + _BLOCK_BYTES] for at in range(0, len(raw), _BLOCK_BYTES))
 
 
-def _is_in(wanted: AnyStr, pieces: Iterable[AnyStr]) -> bool:
+def _is_in[Text: (str, bytes)](wanted: Text, pieces: Iterable[Text]) -> bool:
     """Whether the joined pieces contain it."""
     window = wanted[:0]
     for each in sliced(pieces):

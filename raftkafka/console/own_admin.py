@@ -17,7 +17,7 @@ class OwnAdmin(Admin):
     def reads_with(self, portions: Portions) -> None:
         self._portions = portions
 
-    async def dead_letters(self, group_id: str, topic: str, scan_limit: int) -> AsyncGenerator[DeadLetter, None]:
+    async def dead_letters(self, group_id: str, topic: str, scan_limit: int) -> AsyncGenerator[DeadLetter]:
         """As `list_dead_letters`, one by one, so that the caller need not keep them. A letter may lack its first headers."""
         waiting = await self._waiting_letters(group_id, topic, None, needs_all_headers=False)
         settled = self._settled_letters(group_id, must_know=False)

@@ -106,7 +106,7 @@ class EventStream:
             await events.aclose()
 
 
-async def _until_refused(events: AsyncIterator[Event | None]) -> AsyncGenerator[Event | None, None]:
+async def _until_refused(events: AsyncIterator[Event | None]) -> AsyncGenerator[Event | None]:
     try:
         async for event in events:
             yield event

@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.broker.turns import in_slices
 from raftkafka.client.portions import Portions
@@ -25,8 +25,6 @@ WHOLE_READS_MAX: Final = 4
 KEPT_S: Final = 30.0
 """Batches are kept for the next page until nothing was read for so long."""
 SLICE_S: Final = 0.002
-
-_T = TypeVar("_T")
 
 
 class Pace:
@@ -56,7 +54,7 @@ class SlicedPortions(Portions):
     header_limit = HeaderLimit(HEADERS_MAX)
     _expiry: asyncio.TimerHandle | None = None
 
-    async def run(self, work: Callable[[], _T]) -> _T:
+    async def run[T](self, work: Callable[[], T]) -> T:
         self._disarm()
         self._expiry = asyncio.get_running_loop().call_later(KEPT_S, self.forget)
         return await in_slices(work)

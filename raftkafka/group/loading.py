@@ -7,7 +7,6 @@ and a group epoch has the kind of the later one, because compaction may have rem
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from raftkafka.group.classic import restoring
 from raftkafka.group.consumer import codec
@@ -23,9 +22,6 @@ from raftkafka.group.table import GroupTable
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.ids import NO_TOPIC_ID, GroupId, TopicId
 from raftkafka.model.slices import sliced
-
-_K = TypeVar("_K")
-_V = TypeVar("_V")
 
 
 class LoadedGroups:
@@ -154,7 +150,7 @@ class LoadedGroups:
             self._table.made(group_id).membership = membership
         return membership is not None
 
-    def _decoded(self, decode_value: Callable[[_K, bytes], _V], kind: _K, raw: bytes) -> _V | None:
+    def _decoded[K, V](self, decode_value: Callable[[K, bytes], V], kind: K, raw: bytes) -> V | None:
         try:
             return decode_value(kind, raw)
         except ProtocolError:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import field, replace
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from raftkafka.group.added_partitions import Growth
 from raftkafka.group.live_topics import DELETED_TOPIC_ID, WITHOUT_METADATA, LiveTopics
@@ -23,8 +23,7 @@ TopicPartitionTuple = tuple[str, PartitionIndex]
 
 NO_TOPICS: Final[frozenset[str]] = frozenset()
 
-_V = TypeVar("_V")
-_ByTopic = dict[str, dict[PartitionIndex, _V]]
+type _ByTopic[V] = dict[str, dict[PartitionIndex, V]]
 _Change = tuple[TopicPartitionTuple, CommittedOffset | None]
 _Held = dict[int, tuple[int, OffsetRecord | None]]
 """By producer id, with a number that rises in the order of the log. None is an offset that a later one has replaced. As
@@ -271,11 +270,11 @@ def _values(held: _Held) -> list[CommittedOffset | None]:
     return [None if record is None else record.value for _, record in held.values()]
 
 
-def _places(by_topic: _ByTopic[_V]) -> list[TopicPartitionTuple]:
+def _places[V](by_topic: _ByTopic[V]) -> list[TopicPartitionTuple]:
     return [(topic, partition) for topic, rows in by_topic.items() for partition in rows]
 
 
-def _remove(by_topic: _ByTopic[_V], topic: str, partition: PartitionIndex) -> bool:
+def _remove[V](by_topic: _ByTopic[V], topic: str, partition: PartitionIndex) -> bool:
     rows = by_topic.get(topic)
     if rows is None or partition not in rows:
         return False

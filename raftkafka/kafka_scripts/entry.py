@@ -7,13 +7,11 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Coroutine, Sequence
-from typing import Any, Final, NoReturn, TypeVar
+from typing import Any, Final, NoReturn
 
 from raftkafka.kafka_scripts.options import Option, Parsed, Tool, UsageError, help_text, parse
 from raftkafka.terminal.ending import complain, guarded, open_standard_streams
 from raftkafka.terminal.output import warn
-
-Result = TypeVar("Result")
 
 LOG_FORMAT: Final = "[%(asctime)s] %(levelname)s %(message)s (%(name)s)"
 """As Kafka's tools-log4j.properties."""
@@ -82,7 +80,7 @@ def _host_of(address: str) -> str:
     return host if colon and port.isdecimal() else address
 
 
-def run_async(main: Coroutine[Any, Any, Result], *, until_reader_leaves: bool = False) -> Result:
+def run_async[Result](main: Coroutine[Any, Any, Result], *, until_reader_leaves: bool = False) -> Result:
     """Run the coroutine on uvloop. Client warnings go to stderr in Kafka's log format."""
     from raftkafka.terminal.session import run
 

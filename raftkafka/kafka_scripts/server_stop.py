@@ -154,7 +154,7 @@ def _signal(name: str) -> int:
         if name.isdecimal():
             return signal.Signals(int(name))
         return signal.Signals[f"SIG{name.upper().removeprefix('SIG')}"]
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         raise UsageError(f"SIGNAL={name} is not a signal") from None
 
 

@@ -10,7 +10,7 @@ import errno
 import logging
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from raftkafka.broker.access.audit import Refusals
 from raftkafka.broker.access.audit import visitor as context_of
@@ -27,10 +27,7 @@ from raftkafka.sockets.transport import SocketTransport
 STOP_TIMEOUT_S: Final = 1.0
 
 
-V = TypeVar("V", bound=Closable)
-
-
-class ListeningSocket(Generic[V]):
+class ListeningSocket[V: Closable]:
     """A port and its connections. `log` gets one line per burst of refused connections. `setting` is named in the error
     if listening fails.
     """

@@ -180,7 +180,7 @@ def _is_reusable(buffer: mmap.mmap, size: int) -> bool:
         buffer.resize(max(size, len(buffer)))
     except SystemError:  # there is no view, but the system cannot resize mappings
         return size <= len(buffer)
-    except (BufferError, AttributeError, OSError):  # since Python 3.15, such a system lacks the method
+    except BufferError, AttributeError, OSError:  # since Python 3.15, such a system lacks the method
         return False
     return True
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from raftkafka.model.api.configs import ConfigType
 from raftkafka.model.frozen import frozen
@@ -17,8 +17,6 @@ from raftkafka.settings import parsers
 from raftkafka.settings.keys import BY_NAME
 from raftkafka.settings.parsers import INT32_MAX, INT64_MAX, Parser
 from raftkafka.settings.values import ConsumerGroupSettings, GroupSettings, Overridable, ShareGroupSettings
-
-_Settings = TypeVar("_Settings", ConsumerGroupSettings, ShareGroupSettings)
 
 GROUPS_MAX: Final = 10_000
 """Maximum groups with configs in the cluster."""
@@ -245,7 +243,9 @@ def value_in_force(name: str, text: str, settings: GroupSettings) -> object:
         return text  # A later release, with wider bounds, has accepted it.
 
 
-def overridden(settings: _Settings, configs: Mapping[str, str]) -> _Settings:
+def overridden[Settings: (ConsumerGroupSettings, ShareGroupSettings)](
+    settings: Settings, configs: Mapping[str, str]
+) -> Settings:
     """The settings of a group with these stored configs. A heartbeat interval is shorter than the session timeout."""
     section = "share" if isinstance(settings, ShareGroupSettings) else "consumer"
     fields: dict[str, Any] = {

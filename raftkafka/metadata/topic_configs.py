@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.metadata.commands import level_of_config
 from raftkafka.model.api.configs import ConfigType
@@ -18,15 +18,13 @@ from raftkafka.settings.topics import ALL_CONFIGS, TOPIC_CONFIGS, WITHOUT_EFFECT
 
 _PLUS: Final = re.compile(r"^\+(?=[0-9])")
 
-Value = TypeVar("Value", str, str | None)
-
 
 def is_known(key: str) -> bool:
     """Also True for Kafka keys that have no effect here."""
     return key in ALL_CONFIGS
 
 
-def spelled(configs: Mapping[str, Value]) -> dict[str, Value]:
+def spelled[Value: (str, str | None)](configs: Mapping[str, Value]) -> dict[str, Value]:
     """Normalize configs for storage. Kafka also accepts `True`, and whitespace around a value or within a list."""
     return {
         key: value if value is None else _spelled(TOPIC_CONFIGS[key].kind, value)

@@ -8,13 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import MISSING, fields
-from typing import Any, ParamSpec, TypeVar
-
-_T = TypeVar("_T")
-_P = ParamSpec("_P")
+from typing import Any
 
 
-def constructor_of(cls: Callable[_P, _T]) -> Callable[_P, _T]:
+def constructor_of[**P, T](cls: Callable[P, T]) -> Callable[P, T]:
     """A function that does the same as a call of the `frozen` class, whose `__init__` must only store its arguments."""
     made: Any = cls
     assert not hasattr(made, "__post_init__")
@@ -29,5 +26,5 @@ def constructor_of(cls: Callable[_P, _T]) -> Callable[_P, _T]:
     known: dict[str, Any] = {"_new": object.__new__, "_class": made}
     exec("\n    ".join(lines), known)  # noqa: S102 - the text has only the names of the class and its fields
     known[made.__name__].__kwdefaults__ = made.__init__.__kwdefaults__
-    constructor: Callable[_P, _T] = known.pop(made.__name__)
+    constructor: Callable[P, T] = known.pop(made.__name__)
     return constructor

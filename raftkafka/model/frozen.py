@@ -9,13 +9,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, fields
 from operator import attrgetter
-from typing import Any, TypeVar, dataclass_transform
-
-_T = TypeVar("_T")
+from typing import Any, dataclass_transform
 
 
 @dataclass_transform(frozen_default=True, kw_only_default=True, field_specifiers=(field,))
-def frozen(cls: type[_T]) -> type[_T]:
+def frozen[T](cls: type[T]) -> type[T]:
     """A slotted, keyword-only dataclass that is equal and hashed by its fields."""
     made: Any = dataclass(slots=True, kw_only=True, eq=False, repr=False)(cls)
     each = fields(made)
@@ -26,7 +24,7 @@ def frozen(cls: type[_T]) -> type[_T]:
 
 
 @dataclass_transform(eq_default=False, kw_only_default=True, field_specifiers=(field,))
-def mutable(cls: type[_T]) -> type[_T]:
+def mutable[T](cls: type[T]) -> type[T]:
     """A slotted, keyword-only dataclass that is equal only to itself."""
     return dataclass(slots=True, kw_only=True, eq=False, repr=False)(cls)
 

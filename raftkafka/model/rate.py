@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Final, TypeVar
-
-Item = TypeVar("Item")
+from typing import Final
 
 STEPS_PER_SECOND: Final = 20
 _BEHIND_MAX_S: Final = 1.0
@@ -27,7 +25,7 @@ class Pace:
         self._free_at_s = at_s + records / self._rate
         return max(0.0, at_s - now_s)
 
-    def steps(self, items: Sequence[Item]) -> Iterator[Sequence[Item]]:
+    def steps[Item](self, items: Sequence[Item]) -> Iterator[Sequence[Item]]:
         """Split `items` into non-empty portions that are small enough for an even rate."""
         size = max(1, int(self._rate / STEPS_PER_SECOND))
         for first in range(0, len(items), size):

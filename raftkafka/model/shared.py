@@ -4,13 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import Any
 
 from raftkafka.model.slices import pause
-
-_T = TypeVar("_T")
-_Mapped = TypeVar("_Mapped")
-_Result = TypeVar("_Result")
 
 Memo = dict[Hashable, Any]
 
@@ -21,13 +17,13 @@ class _Progress(list[Any]):
     __slots__ = ()
 
 
-def map_once(
+def map_once[T, Mapped, Result](
     memo: Memo,
     key: Hashable,
-    items: Sequence[_T],
-    function: Callable[[_T], _Mapped],
-    finish: Callable[[list[_Mapped]], _Result],
-) -> _Result:
+    items: Sequence[T],
+    function: Callable[[T], Mapped],
+    finish: Callable[[list[Mapped]], Result],
+) -> Result:
     """`finish(map(function, items))`, kept in `memo` under `key`. May pause, but `finish` must not.
 
     A caller continues where any other has paused. No caller waits for another, so any of them may be cancelled.
@@ -43,11 +39,11 @@ def map_once(
         if len(done) == at:
             done.append(mapped)
         pause()
-    result: _Result = done
+    result: Result = done
     return result
 
 
-class Shared(tuple[_T, ...]):  # noqa: SLOT001 - it needs a dict
+class Shared[T](tuple[T, ...]):  # noqa: SLOT001 - it needs a dict
     """A tuple that is part of many responses. Codecs keep its encodings in `memo`, so they last as long as it does."""
 
     @cached_property

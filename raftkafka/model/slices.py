@@ -15,10 +15,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from heapq import merge
 from itertools import chain
-from typing import Any, Final, TypeVar
-
-_T = TypeVar("_T")
-_Row = TypeVar("_Row", bound=tuple[Any, ...] | str)
+from typing import Any, Final
 
 FEW_ROWS: Final = 16
 SORTED_AT_ONCE: Final = 4_096
@@ -43,18 +40,18 @@ def unpaused() -> Iterator[None]:
         PAUSE.reset(token)
 
 
-def sliced(items: Iterable[_T]) -> Iterable[_T]:
+def sliced[T](items: Iterable[T]) -> Iterable[T]:
     """The same items. The loop over them has a yield point after each."""
     if_due = PAUSE.get()
     return items if if_due is None else _with_pauses(items, if_due)
 
 
-def sliced_rows(rows: Sequence[_T]) -> Iterable[_T]:
+def sliced_rows[T](rows: Sequence[T]) -> Iterable[T]:
     """As `sliced`, for rows that take microseconds each. A few get no yield points, so small requests stay fast."""
     return rows if len(rows) <= FEW_ROWS else sliced(rows)
 
 
-def sliced_sparsely(rows: Sequence[_T]) -> Iterable[_T]:
+def sliced_sparsely[T](rows: Sequence[T]) -> Iterable[T]:
     """As `sliced_rows`, with one yield point after every few rows, for loops in which one costs as much as a row."""
     if len(rows) <= FEW_ROWS or (if_due := PAUSE.get()) is None:
         return rows
@@ -62,7 +59,7 @@ def sliced_sparsely(rows: Sequence[_T]) -> Iterable[_T]:
     return chain.from_iterable(_with_pauses((rows[at : at + step] for at in range(0, len(rows), step)), if_due))
 
 
-def sliced_sort(rows: Sequence[_Row]) -> list[_Row]:
+def sliced_sort[Row: tuple[Any, ...] | str](rows: Sequence[Row]) -> list[Row]:
     """As `sorted`, with yield points. May pause."""
     if len(rows) <= SORTED_AT_ONCE:
         return sorted(rows)
@@ -70,7 +67,7 @@ def sliced_sort(rows: Sequence[_Row]) -> list[_Row]:
     return list(sliced(merge(*runs)))
 
 
-def with_own_time(work: Callable[[], _T], now: Callable[[], float]) -> tuple[_T, float]:
+def with_own_time[T](work: Callable[[], T], now: Callable[[], float]) -> tuple[T, float]:
     """The result of `work`, and the seconds that it took without its pauses."""
     if_due, began = PAUSE.get(), now()
 
@@ -88,7 +85,7 @@ def with_own_time(work: Callable[[], _T], now: Callable[[], float]) -> tuple[_T,
         PAUSE.reset(token)
 
 
-def _with_pauses(items: Iterable[_T], if_due: Callable[[], None]) -> Iterator[_T]:
+def _with_pauses[T](items: Iterable[T], if_due: Callable[[], None]) -> Iterator[T]:
     for item in items:
         yield item
         if_due()

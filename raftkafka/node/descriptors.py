@@ -28,7 +28,7 @@ def raise_limit() -> int:
     while soft != resource.RLIM_INFINITY and soft < wanted:
         try:
             resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             wanted //= 2  # macOS reports no hard limit, but refuses values above kern.maxfilesperproc
         else:
             return wanted

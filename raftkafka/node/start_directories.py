@@ -48,7 +48,7 @@ def check_directories(running: Settings, coming: Settings) -> None:
 def _owner(path: Path) -> NodeId | None:
     try:
         return decode_identity((path / META_FILE).read_bytes(), str(path))[0].broker_id
-    except (OSError, ValueError, StartupError):
+    except OSError, ValueError, StartupError:
         return None
 
 

@@ -34,7 +34,7 @@ def check_upgrade(settings: Settings, disk: Disk, raft_directory: str) -> None:
         return
     try:
         image = read(disk, raft_directory).image
-    except (StartupError, StorageError):
+    except StartupError, StorageError:
         return  # the node is new, or Raft reports the damage when it opens these files
     _check_dropped_guards(settings, image)
     own = image.brokers.get(settings.node_id)

@@ -104,7 +104,7 @@ async def adopt(settings: Settings, sources: Iterable[str], *, accepts_deletion:
 
 async def adopt_each(
     settings: Settings, sources: Iterable[str], *, accepts_deletion: bool = False, stops: bool = False
-) -> AsyncGenerator[Adopted | Refused, None]:
+) -> AsyncGenerator[Adopted | Refused]:
     """Like `adopt`, but yield a refusal, and continue unless it `stops` there.
 
     Topics that would lose records are refused first, and then nothing is adopted. Their settings can only be changed

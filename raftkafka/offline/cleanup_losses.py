@@ -174,6 +174,6 @@ def _keys(log: KafkaLog) -> Iterator[tuple[Found, int, bytes | None]]:
             continue
         try:
             pairs = decode_pairs(found.content, check_crc=False)
-        except (ApiError, CorruptionError):
+        except ApiError, CorruptionError:
             continue  # compaction keeps a batch that it cannot read
         yield from ((found, offset, key) for offset, key, _ in pairs if offset >= log.log_start_offset)

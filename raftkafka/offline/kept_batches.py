@@ -118,6 +118,6 @@ class KeptBatches:
 def _records_below(found: Found, offset: int) -> int:
     try:
         return sum([record.offset < offset for record in decode_records(found.content, check_crc=False)])
-    except (ApiError, CorruptionError):
+    except ApiError, CorruptionError:
         # The checksum is right: Kafka has stored the batch like this, and so do we.
         return min(offset - found.header.base_offset, found.header.records_count)

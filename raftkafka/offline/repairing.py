@@ -63,7 +63,7 @@ async def repair(
     execute: bool = False,
     copies: Sequence[str] = (),
     new_admin: NewAdmin | None = None,
-) -> AsyncGenerator[Repair, None]:
+) -> AsyncGenerator[Repair]:
     """Examine a log directory, or one partition's folder in it, and yield the logs that are not sound.
 
     The write journal is replayed first, as at a start. No other change is made to a log without `execute`. Lost batches

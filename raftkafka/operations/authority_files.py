@@ -46,7 +46,7 @@ def _finish_creation(certificate: Path, key: Path) -> None:
     new = staged_name(certificate)
     try:
         signing_pair(read_bounded(key, SETTINGS), read_bounded(new, SETTINGS))
-    except (FileNotFoundError, ConfigurationError):
+    except FileNotFoundError, ConfigurationError:
         raise ConfigurationError(
             f"{certificate} is missing, and {KEY} is useless without it: copy it here from any node or client"
         ) from None

@@ -86,7 +86,7 @@ def name_of(command_config: str) -> str | None:
         try:
             if load(name) == Profile(name=name, command_config=command_config):
                 return name
-        except (ConfigurationError, OSError):
+        except ConfigurationError, OSError:
             continue  # A damaged profile concerns only the commands that use it.
     return None
 

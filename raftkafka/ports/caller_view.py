@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Protocol
 
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import DescribeQuorumResponse
 from raftkafka.model.api.log_dirs import DescribedLogDir
 from raftkafka.model.frozen import frozen
@@ -74,7 +74,7 @@ class Changed:
 class CallerView(Protocol):
     """A call for which the caller lacks the right raises ApiError, and is written to the audit log."""
 
-    async def ask(self, request: Request[ResponseT_co]) -> ResponseT_co:
+    async def ask[Reply: Response](self, request: Request[Reply]) -> Reply:
         """Answer a request that only reads, as if the caller had sent it to this node."""
         ...
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final, Protocol
 
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.purposes import LINK_CHANGES, LINK_STATES, PLANS
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.ids import NodeId
@@ -32,9 +32,9 @@ class PeerUnavailableError(RaftKafkaError):
 
 
 class Peers(Protocol):
-    async def request(
-        self, node_id: NodeId, request: Request[ResponseT_co], *, timeout_s: float, purpose: str = "control"
-    ) -> ResponseT_co:
+    async def request[Reply: Response](
+        self, node_id: NodeId, request: Request[Reply], *, timeout_s: float, purpose: str = "control"
+    ) -> Reply:
         """Send `request` to the inter-broker listener of `node_id` over an authenticated connection.
 
         Requests on one `purpose` share a connection, so a long poll (`purpose="fetch"`) does not hold up the controller's.

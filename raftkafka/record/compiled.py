@@ -8,14 +8,13 @@ codec is therefore the reference, the fallback and the only source of error mess
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from raftkafka.compiled import load
 
 if TYPE_CHECKING:
     from raftkafka.record.layout import RecordFields
 
-_Record = TypeVar("_Record", bound=tuple[object, ...])
 
 IS_COMPILED: Final = load("records._codec")
 if IS_COMPILED:
@@ -36,7 +35,7 @@ else:
         """The values of the records in `section[at:end]`."""
         return None
 
-    def read_records(  # noqa: PLR0917 - matches the compiled signature
+    def read_records[Record: tuple[object, ...]](  # noqa: PLR0917 - matches the compiled signature
         section: bytes | memoryview,
         at: int,
         end: int,
@@ -45,9 +44,9 @@ else:
         base_offset: int,
         base_timestamp: int,
         append_time: int | None,
-        record_type: type[_Record],
+        record_type: type[Record],
         /,
-    ) -> list[_Record] | None:
+    ) -> list[Record] | None:
         """The records in `section[at:end]`. If `append_time` is set, it is the timestamp of every record."""
         return None
 

@@ -81,7 +81,7 @@ class Cursor:
             header, packed = self.batch
             try:
                 following = light_section(header.compression, packed)
-            except (ApiError, CorruptionError):
+            except ApiError, CorruptionError:
                 break  # the next portion begins with this batch, and raises the error
             if following is None or len(following) > LIGHT_BYTES:
                 break

@@ -77,7 +77,7 @@ def header_numbers_in_python(section: Buffer, name: bytes, digits: int, /) -> tu
     while at < len(content):
         try:
             stop = outline(content, at)[0]
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             break
         key_at = _key_position(content, at)
         text = _last_header(content, key_at, name) or b""

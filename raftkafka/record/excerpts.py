@@ -39,7 +39,7 @@ class IndexedBatch:
             self._starts = _starts(self._section, 0 if header.compression else HEADER_BYTES, header.records_count)
             if header.records_count <= header.last_offset_delta:
                 self._deltas = array("q", [self._delta(each) for each in sliced_sparsely(self._deltas)])
-        except (ApiError, CorruptionError, IndexError, ValueError):
+        except ApiError, CorruptionError, IndexError, ValueError:
             self._section, self._starts = batch, array("q")
         self.size_bytes = len(batch) + 16 * len(self._starts) + (len(self._section) if header.compression else 0)
         """The memory that it takes, at most."""
@@ -58,7 +58,7 @@ class IndexedBatch:
                         return self.batch
                     parts.append(memoryview(self._section)[starts[begin] : starts[end]])
                     count += end - begin
-        except (CorruptionError, IndexError, ValueError):
+        except CorruptionError, IndexError, ValueError:
             return self.batch
         if not count or HEADER_BYTES + sum(map(len, parts)) >= len(self.batch):
             return self.batch

@@ -39,7 +39,7 @@ def read_equal(section: bytes, start: int, end: int, header: BatchHeader) -> Col
         _, at = decode_varint(section, start, VARINT_BYTES_MAX)
         key_bytes, at = decode_varint(section, at + 3, VARINT_BYTES_MAX)
         value_bytes, _ = decode_varint(section, at + max(key_bytes, 0), VARINT_BYTES_MAX)
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         return None
     if key_bytes < -1 or value_bytes < 0:
         return None

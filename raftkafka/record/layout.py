@@ -70,7 +70,7 @@ def lay_out(keys: Sequence[bytes] | None, values: Sequence[bytes], time_deltas: 
         columns: list[Iterable[bytes]] = [(), _null_key_deltas(start, stop) if keys is None else _deltas(start, stop)]
         if keys is not None:
             key_lengths = list(map(len, keys[start:stop]))
-            sums = map(add, sums, map(_field_bytes, key_lengths))
+            sums = map(add, sums, map(_field_bytes, key_lengths), strict=False)
             columns += (map(_varint, key_lengths), keys[start:stop])
         if time_deltas is not None:
             columns.insert(1, map(_varint, time_deltas[start:stop]))

@@ -44,7 +44,7 @@ def unfold_into(codec: int, packed: memoryview, room: memoryview, between: Betwe
         return decompress_into(codec, packed, room, between)
     except UnfoldsTooFarError:
         return FULL
-    except (ApiError, CorruptionError, WorkspaceFullError):
+    except ApiError, CorruptionError, WorkspaceFullError:
         return DECLINED
 
 

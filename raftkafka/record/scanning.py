@@ -47,7 +47,7 @@ def scan_in_python(  # noqa: PLR0917 - matches the compiled signature
     for index in range(count):
         try:
             at, time_delta, delta, has_key = outline(content, at)
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             return MALFORMED, largest_ms, 1, ((index, NO_TIMESTAMP),)
         exact_ms = base_ms + time_delta
         time_ms = max(TIME_MIN, min(exact_ms, TIME_MAX))
@@ -93,7 +93,7 @@ def list_bad_in_python(  # noqa: PLR0917 - matches the compiled signature
     for index in range(count):
         try:
             at, time_delta, _, has_key = outline(content, at)
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             break
         exact_ms, lacks_key = base_ms + time_delta, needs_keys and not has_key
         if lists_all or lacks_key or (not earliest_ms <= exact_ms <= latest_ms and exact_ms != NO_TIMESTAMP):

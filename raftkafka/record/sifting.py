@@ -159,7 +159,7 @@ def find_time_in_python(
     for index in range(header.records_count):
         try:
             at, time_delta, delta, _ = outline(content, at)
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             return None
         if header.records_count > header.last_offset_delta:
             delta = index
@@ -181,7 +181,7 @@ def _readable(header: BatchHeader, section: Buffer | None) -> bytes | None:
     for _index in sliced(range(header.records_count)):
         try:
             at, _, delta, _ = outline(content, at)
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             return None
         if not previous < delta <= header.last_offset_delta:
             return None

@@ -7,7 +7,7 @@ import re
 from collections.abc import Generator, Mapping
 from dataclasses import dataclass, field
 from types import coroutine
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from starlette.datastructures import QueryParams
 
@@ -25,7 +25,6 @@ STRINGS_MAX: Final = 4_000_000
 """The characters in all strings of a body."""
 SYNTAX_MAX: Final = 40_000
 """The characters of a body outside of its strings. They bound the number of values, and the digits of numbers."""
-_Item = TypeVar("_Item")
 
 
 @dataclass(slots=True, kw_only=True)
@@ -119,7 +118,7 @@ class Call:
         except ValueError as error:
             raise RegistryError(Code.BAD_REQUEST, str(error)) from None
 
-    def page(self, items: list[_Item]) -> list[_Item]:
+    def page[Item](self, items: list[Item]) -> list[Item]:
         """The items that the query's `offset` and `limit` select."""
         try:
             offset = max(int(self.query.get("offset", 0)), 0)

@@ -49,7 +49,7 @@ class EpochHistory:
         return f"EpochHistory({[tuple(entry) for entry in self.entries()]})"
 
     def entries(self) -> tuple[EpochEntry, ...]:
-        return tuple(map(EpochEntry, self._epochs, self._starts))
+        return tuple(map(EpochEntry, self._epochs, self._starts, strict=True))
 
     def copy(self) -> EpochHistory:
         other = EpochHistory()

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from math import ceil
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 STEP_S: Final = 0.25
 ITEMS_PER_S: Final = 2_000
 
-_T = TypeVar("_T")
 
-
-class Rounds(Generic[_T]):
+class Rounds[T]:
     """Visits a changing collection at ITEMS_PER_S, or faster if a round would otherwise exceed `longest_s`."""
 
     __slots__ = ("_left", "_longest_s", "_stepped_at")
@@ -20,12 +18,12 @@ class Rounds(Generic[_T]):
     def __init__(self, *, now: float, longest_s: float) -> None:
         self._stepped_at = now
         self._longest_s = longest_s
-        self._left: list[_T] = []
+        self._left: list[T] = []
 
     def is_due(self, now: float) -> bool:
         return now - self._stepped_at >= STEP_S
 
-    def due(self, items: Collection[_T], now: float) -> Sequence[_T]:
+    def due(self, items: Collection[T], now: float) -> Sequence[T]:
         """The items to check now. Some of them may have left the collection."""
         elapsed_s = now - self._stepped_at
         if elapsed_s < STEP_S:

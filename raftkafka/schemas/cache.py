@@ -4,26 +4,25 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Hashable
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 _ENTRY_BYTES: Final = 300
-_Value = TypeVar("_Value")
 
 
-class Cache(Generic[_Value]):
+class Cache[Value]:
     """Values by key. The caller estimates the size of each."""
 
     def __init__(self, max_bytes: int) -> None:
         self._free_bytes = max_bytes
-        self._entries: OrderedDict[Hashable, tuple[_Value, int]] = OrderedDict()
+        self._entries: OrderedDict[Hashable, tuple[Value, int]] = OrderedDict()
 
-    def get(self, key: Hashable) -> _Value | None:
+    def get(self, key: Hashable) -> Value | None:
         if key not in self._entries:
             return None
         self._entries.move_to_end(key)
         return self._entries[key][0]
 
-    def put(self, key: Hashable, value: _Value, size_bytes: int) -> None:
+    def put(self, key: Hashable, value: Value, size_bytes: int) -> None:
         """The newest entry stays even if it exceeds the bound alone. A known key keeps its value."""
         if key not in self._entries:
             self._entries[key] = value, size_bytes + _ENTRY_BYTES

@@ -32,7 +32,7 @@ class JsonField:
         try:
             found = json.loads(value or "", parse_int=Decimal, parse_float=Decimal)
             return any(self.wanted is None or _is(each, self.wanted) for each in _values(found, self.steps))
-        except (ValueError, ArithmeticError):
+        except ValueError, ArithmeticError:
             return False
         except RecursionError:
             return None
@@ -91,7 +91,7 @@ def _is(found: Any, wanted: str) -> bool:
         return True
     try:
         parsed = json.loads(wanted, parse_int=Decimal, parse_float=Decimal)
-    except (ValueError, ArithmeticError, RecursionError):
+    except ValueError, ArithmeticError, RecursionError:
         return False
     if isinstance(found, str) and isinstance(parsed, str):
         return is_same_text(found, parsed)

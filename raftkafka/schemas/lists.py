@@ -7,7 +7,7 @@ complete, or reading it raises an error.
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Awaitable, Callable, Hashable, Sequence
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 from urllib.parse import quote, urlencode
 
 from raftkafka.client.http_request import TOO_LARGE
@@ -19,7 +19,6 @@ ROWS_MAX: Final = 1_000_000
 _SHRINK: Final = 4
 _ALL_CONTEXTS: Final = {"subjectPrefix": ":*:"}
 
-_Row = TypeVar("_Row", bound=Hashable)
 Call = Callable[[str, str], Awaitable[Any]]
 
 
@@ -30,9 +29,9 @@ class _Version(NamedTuple):
     type: str
 
 
-async def rows_of(
-    page: Callable[[dict[str, str]], Awaitable[Sequence[_Row]]], limit: int
-) -> AsyncGenerator[_Row, None]:
+async def rows_of[Row: Hashable](
+    page: Callable[[dict[str, str]], Awaitable[Sequence[Row]]], limit: int
+) -> AsyncGenerator[Row]:
     """Each row once. `page` gets `offset` and `limit`, which shrinks while pages are too large. Raises RegistryError."""
     seen: set[int] = set()
     offset = 0
@@ -65,7 +64,7 @@ async def latest_versions(call: Call) -> list[dict[str, Any]]:
     """
     try:
         versions = await _listed_versions(call)
-    except (LookupError, TypeError, AttributeError):
+    except LookupError, TypeError, AttributeError:
         raise RegistryError(Code.FAILED, "The list is not that of a schema registry") from None
     # Some registries ignore `latestOnly`.
     latest = {each.subject: each for each in sorted(versions, key=lambda each: each[:2])}
@@ -90,13 +89,13 @@ async def _listed_versions(call: Call) -> list[_Version]:
     return versions
 
 
-async def _in_all_contexts(
-    call: Call, path: str, query: dict[str, str], read: Callable[[Any], _Row], limit: int
-) -> list[_Row]:
+async def _in_all_contexts[Row: Hashable](
+    call: Call, path: str, query: dict[str, str], read: Callable[[Any], Row], limit: int
+) -> list[Row]:
     """A registry without contexts ignores their wildcard, refuses it, or takes it for the start of a name."""
 
-    async def listed(contexts: dict[str, str]) -> list[_Row]:
-        async def page(paging: dict[str, str]) -> list[_Row]:
+    async def listed(contexts: dict[str, str]) -> list[Row]:
+        async def page(paging: dict[str, str]) -> list[Row]:
             rows = await call("GET", f"{path}?{urlencode(query | contexts | paging)}")
             if not isinstance(rows, list):
                 raise TypeError

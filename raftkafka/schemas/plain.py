@@ -24,7 +24,7 @@ def plain(content: bytes) -> tuple[Literal["text", "json", "bytes"], str | None]
         return ("json", readable(text)) if text.lstrip().startswith(("{", "[", '"')) else ("text", text)
     except UnicodeDecodeError:
         return "bytes", None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return "text", text
 
 

@@ -55,7 +55,7 @@ class RemoteRegistry:
             return AskRegistryResponse(status=200, body=await self._read(request.target, rights))
         except RegistryError as error:
             return refusal(error)
-        except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        except ValueError, LookupError, TypeError, AttributeError, RecursionError:
             return refusal(RegistryError(Code.FORWARDING_FAILED, "schema.registry.url is not a schema registry"))
 
     async def _read(self, target: str, rights: SubjectRights) -> bytes:

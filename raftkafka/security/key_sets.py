@@ -69,7 +69,7 @@ def read_key_set(content: bytes) -> tuple[IssuerKey, ...]:
         try:
             if isinstance(members, dict) and _is_for_signatures(members):
                 keys.append(_issuer_key(members))
-        except (ValueError, TypeError, LookupError, OverflowError, UnsupportedAlgorithm):
+        except ValueError, TypeError, LookupError, OverflowError, UnsupportedAlgorithm:
             continue
     return tuple(keys)
 
@@ -140,5 +140,5 @@ def _public_key(members: Mapping[str, Any]) -> tuple[PublicKey, tuple[str, ...]]
 def _certifies_another_key(certificate: bytes, public: PublicKey) -> bool:
     try:
         return x509.load_der_x509_certificate(certificate).public_key() != public
-    except (ValueError, x509.InvalidVersion):
+    except ValueError, x509.InvalidVersion:
         return False  # Java reads certificates that this library refuses, and the key does not depend on them

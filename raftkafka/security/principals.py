@@ -139,7 +139,7 @@ def _in_pythons_syntax(found: re.Match[str]) -> _Mapper | None:
     try:
         with warnings.catch_warnings(action="ignore"):
             pattern = re.compile(found["pattern"])
-    except (re.error, ValueError, OverflowError, RecursionError):
+    except re.error, ValueError, OverflowError, RecursionError:
         return None
     if any(int(each) > pattern.groups for each in re.findall(r"\$(\d)", found["replacement"])):
         return None

@@ -208,7 +208,7 @@ def _chain_of(
 def _belongs_to(key: PrivateKeyTypes, certificate: x509.Certificate) -> bool:
     try:
         return certificate.public_key() == key.public_key()
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         return False
 
 

@@ -38,7 +38,7 @@ class SignedToken:
             header, claims, signature = text.split(".")
             self._header, self._claims = _json_object(header), _json_object(claims)
             self._signed, self._signature = f"{header}.{claims}".encode(), base64url_decode(signature)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             raise _invalid("it is no signed JWT") from None
         if self._header.get("crit"):
             raise _invalid("it depends on an extension of JWS")

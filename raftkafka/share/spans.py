@@ -11,12 +11,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import IntEnum
 from operator import attrgetter
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.model.api.share_fetch import Failure
 from raftkafka.model.ids import NO_MEMBER, MemberId
 
-_T = TypeVar("_T")
 _LAST: Final = attrgetter("last")
 _FAR: Final = 16
 """A search costs less than a walk past this many spans."""
@@ -165,12 +164,12 @@ class Spans:
         """The spans within this range, after splitting those that cross its ends."""
         return [span for span, _ in self.cut_all([(first, last, None)])] if first <= last else []
 
-    def cut_all(self, ranges: Sequence[tuple[int, int, _T]]) -> list[tuple[Span, _T]]:
+    def cut_all[T](self, ranges: Sequence[tuple[int, int, T]]) -> list[tuple[Span, T]]:
         """As `cut`, in one pass, for ascending ranges that do not overlap. Each span comes with the tag of its range."""
         spans, count = self._spans, len(self._spans)
         begin = at = bisect_left(spans, ranges[0][0], key=_LAST) if ranges else 0
         passed: list[Span] = []
-        found: list[tuple[Span, _T]] = []
+        found: list[tuple[Span, T]] = []
         for first, last, tag in ranges:
             if at + _FAR < count and spans[at + _FAR].last < first:
                 spans[begin:at], passed = passed, []

@@ -12,7 +12,7 @@ import logging
 import socket
 from collections.abc import Callable
 from contextlib import ExitStack
-from typing import Final, TypeAlias
+from typing import Final
 
 from raftkafka.ports.tls import Stream
 from raftkafka.sockets.accepted import AcceptedSocket, SocketGroup
@@ -29,7 +29,7 @@ _PAUSE_S: Final = 0.1
 """The pause after a failed accept, which means that the process is out of descriptors."""
 
 Factory = Callable[[], asyncio.BaseProtocol]
-Server: TypeAlias = "SocketServer | asyncio.Server"
+type Server = "SocketServer | asyncio.Server"
 
 
 async def listen(
@@ -70,7 +70,7 @@ class SocketServer:
         for _ in range(ACCEPTS_PER_TURN):
             try:
                 accepted = AcceptedSocket(*listening.accept(), self._group)
-            except (BlockingIOError, InterruptedError, ConnectionAbortedError):
+            except BlockingIOError, InterruptedError, ConnectionAbortedError:
                 return
             except OSError as error:
                 _log.error("cannot accept a connection: %s", error.strerror)

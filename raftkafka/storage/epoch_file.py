@@ -150,5 +150,5 @@ def load_epochs(disk: Disk, directory: str, names: Sequence[str]) -> EpochHistor
 def _decode(disk: Disk, path: str) -> EpochHistory | None:
     try:
         return EpochHistory.decode(disk.read_file(path))
-    except (CorruptionError, FileError):
+    except CorruptionError, FileError:
         return None

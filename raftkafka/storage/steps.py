@@ -7,16 +7,14 @@ therefore not enough: they must share the budget of the broker's scheduler (docs
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import Protocol, TypeVar
-
-_T = TypeVar("_T")
+from typing import Protocol
 
 
 class RunsSteps(Protocol):
     """Runs a step, which may have marks."""
 
-    def __call__(self, step: Callable[[], _T], /) -> Awaitable[_T]: ...
+    def __call__[T](self, step: Callable[[], T], /) -> Awaitable[T]: ...
 
 
-async def at_once(step: Callable[[], _T], /) -> _T:
+async def at_once[T](step: Callable[[], T], /) -> T:
     return step()

@@ -22,7 +22,7 @@ class Cron:
             raise ValueError(f"cron must be a str such as '30 2 * * *', not {expression!r}")
         try:
             self._zone: tzinfo = UTC if zone is None else ZoneInfo(zone)
-        except (LookupError, OSError, TypeError, ValueError):
+        except LookupError, OSError, TypeError, ValueError:
             raise ValueError(f"zone must name a time zone such as 'Europe/Berlin', not {zone!r}") from None
         self._expression = " ".join(expression.split())
         try:

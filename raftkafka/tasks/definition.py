@@ -11,7 +11,7 @@ from functools import partial, update_wrapper
 from inspect import BoundArguments, isasyncgenfunction, isfunction, isgeneratorfunction, signature, unwrap
 from operator import methodcaller
 from types import FunctionType
-from typing import Any, Generic, NamedTuple, ParamSpec, Protocol, Self, TypedDict, TypeVar, Unpack, cast, overload
+from typing import Any, NamedTuple, Protocol, Self, TypedDict, Unpack, cast, overload
 
 from raftkafka.client.jobs.calls import DEFAULT_QUEUE, Call
 from raftkafka.client.producer.due_times import Delay, due_ms_of
@@ -24,9 +24,6 @@ from raftkafka.tasks.registry import REGISTRY, Entry, path_of
 from raftkafka.tasks.rules import rules_of, unique_of
 from raftkafka.tasks.sending import ENQUEUE_TIMEOUT_S, Sending, new_call
 from raftkafka.tasks.storing import run_and_store
-
-_P = ParamSpec("_P")
-_R = TypeVar("_R")
 
 
 class _Options(NamedTuple):
@@ -41,13 +38,13 @@ class _Options(NamedTuple):
 _Job = tuple[Call, BoundArguments]
 
 
-class Task(Generic[_P, _R]):
+class Task[**P, R]:
     """A plain or async function that a worker can run. Calling the task calls the function here and now.
 
     Only `task` makes it. `name` stands in the records of its jobs, which go to the topic `tasks.QUEUE`.
     """
 
-    def __init__(self, function: Callable[_P, _R], entry: Any) -> None:
+    def __init__(self, function: Callable[P, R], entry: Any) -> None:
         update_wrapper(self, function)
         self.name: str = entry.name
         self.queue: str = entry.queue
@@ -62,7 +59,7 @@ class Task(Generic[_P, _R]):
     def __repr__(self) -> str:
         return f"<task {self.name}>"
 
-    def __call__(self, /, *args: _P.args, **kwargs: _P.kwargs) -> _R:
+    def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
         return self._function(*args, **kwargs)
 
     def __reduce__(self) -> str | tuple[Any, ...]:
@@ -99,7 +96,7 @@ class Task(Generic[_P, _R]):
         changed.__dict__.update(self.__dict__, _options=options, _base=self._base or self)
         return changed
 
-    def enqueue(self, /, *args: _P.args, **kwargs: _P.kwargs) -> Enqueued:
+    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued:
         """Store a job that calls the function with these arguments. It blocks until the cluster has acknowledged.
 
         Raises:
@@ -111,7 +108,7 @@ class Task(Generic[_P, _R]):
         """
         return self._sending([self._call(args, kwargs)]).wait()[0]
 
-    async def aenqueue(self, /, *args: _P.args, **kwargs: _P.kwargs) -> Enqueued:
+    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued:
         """`enqueue` for code on an event loop. After a cancellation, the job may still be stored."""
         return (await self._sending([self._call(args, kwargs)]).await_all())[0]
 
@@ -157,7 +154,7 @@ class Task(Generic[_P, _R]):
 
 
 class _Decorator(Protocol):
-    def __call__(self, function: Callable[_P, _R], /) -> Task[_P, _R]: ...
+    def __call__[**P, R](self, function: Callable[P, R], /) -> Task[P, R]: ...
 
 
 class TaskOptions(TypedDict, total=False):
@@ -181,24 +178,24 @@ class TaskOptions(TypedDict, total=False):
 
 
 @overload
-def task(
-    function: Callable[_P, _R],
+def task[**P, R](
+    function: Callable[P, R],
     /,
     *,
     name: str | None = None,
     queue: str = DEFAULT_QUEUE,
     **options: Unpack[TaskOptions],
-) -> Task[_P, _R]: ...
+) -> Task[P, R]: ...
 @overload
 def task(*, name: str | None = None, queue: str = DEFAULT_QUEUE, **options: Unpack[TaskOptions]) -> _Decorator: ...
-def task(
-    function: Callable[_P, _R] | None = None,
+def task[**P, R](
+    function: Callable[P, R] | None = None,
     /,
     *,
     name: str | None = None,
     queue: str = DEFAULT_QUEUE,
     **options: Unpack[TaskOptions],
-) -> Task[_P, _R] | _Decorator:
+) -> Task[P, R] | _Decorator:
     """Register a function as a task: `@task`, or `@task(name=..., queue=...)`. The default name is MODULE.FUNCTION.
 
     Raises:

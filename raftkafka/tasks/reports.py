@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.jobs.finding import find
@@ -12,8 +12,6 @@ from raftkafka.client.jobs.results import ResultSearch
 from raftkafka.client.jobs.states import JobState
 from raftkafka.tasks.connection import client_settings, shared_producer
 from raftkafka.tasks.diversions import DIVERSIONS
-
-_T = TypeVar("_T")
 
 TIMEOUT_MS: Final = 15_000
 """Of each request, as for `enqueue`."""
@@ -35,15 +33,15 @@ def new_admin() -> Admin:
     return Admin(default_api_timeout_ms=TIMEOUT_MS, **client_settings())
 
 
-def blocking(work: Callable[[], Coroutine[object, None, _T]]) -> _T:
+def blocking[T](work: Callable[[], Coroutine[object, None, T]]) -> T:
     """Run it on the event loop of the process's producer. With an `InMemoryQueue` it never waits, and needs no loop."""
     if DIVERSIONS:
         try:
             work().send(None)
         except StopIteration as end:
-            outcome: _T = end.value
+            outcome: T = end.value
             return outcome
-    outcomes: list[_T] = []
+    outcomes: list[T] = []
 
     async def run() -> None:
         outcomes.append(await work())

@@ -147,7 +147,7 @@ class Ticker:
         try:
             fields = json.loads(value or b"")
             self._reached[name] = _Reached(str(fields["cron"]), int(fields["time"]))
-        except (ValueError, TypeError, LookupError, OverflowError, RecursionError):
+        except ValueError, TypeError, LookupError, OverflowError, RecursionError:
             self._reached.pop(name, None)
 
     async def _provide(self) -> None:

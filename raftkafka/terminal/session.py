@@ -10,7 +10,7 @@ import signal
 import socket
 from collections.abc import Coroutine, Iterator
 from contextlib import contextmanager
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import uvloop
 
@@ -19,8 +19,6 @@ from raftkafka.client.connection import names
 from raftkafka.client.connection.address import Address, parse_bootstrap
 from raftkafka.terminal.output import say
 
-Result = TypeVar("Result")
-
 STDOUT: Final = 1
 
 _SLOW_S: Final = 2.0
@@ -28,7 +26,7 @@ _PROBE_S: Final = 0.5
 _READER_LOOK_S: Final = 0.25
 
 
-def run(
+def run[Result](
     main: Coroutine[Any, Any, Result], *, log_format: str = "rk: %(message)s", until_reader_leaves: bool = False
 ) -> Result:
     """Run the coroutine and return its result. Client warnings go to stderr.
@@ -46,7 +44,7 @@ def run(
         signal.signal(signal.SIGTERM, before)
 
 
-async def _until_asked_to_end(main: Coroutine[Any, Any, Result], *, until_reader_leaves: bool) -> Result:
+async def _until_asked_to_end[Result](main: Coroutine[Any, Any, Result], *, until_reader_leaves: bool) -> Result:
     """Treat SIGTERM like Ctrl-C: shut down cleanly, so that a consumer commits and leaves its group."""
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
     assert task is not None

@@ -16,7 +16,7 @@ from functools import wraps
 from pathlib import Path
 from threading import Thread
 from types import TracebackType
-from typing import Any, Concatenate, Final, ParamSpec, Protocol, Self, TypeVar, cast
+from typing import Any, Concatenate, Final, Protocol, Self, cast
 
 from raftkafka.testing.child_cluster import ChildCluster
 from raftkafka.testing.cluster import Cluster
@@ -26,23 +26,20 @@ from raftkafka.testing.forks import ForkSafeLoop
 from raftkafka.testing.gevent_patches import has_patched_threads, is_patched, refuse_late_patches
 from raftkafka.testing.reported import REPORTED
 
-_P = ParamSpec("_P")
-_T = TypeVar("_T")
-
 _PATCHED_JOIN_S: Final = 5.0
 """A thread that gevent has patched while it ran may never end."""
 
 
-def _blocking(
-    method: Callable[Concatenate[Cluster, _P], Coroutine[Any, Any, _T]],
-) -> Callable[Concatenate[BlockingCluster, _P], _T]:
+def _blocking[**P, T](
+    method: Callable[Concatenate[Cluster, P], Coroutine[Any, Any, T]],
+) -> Callable[Concatenate[BlockingCluster, P], T]:
     """A method of `Cluster` as a plain call, with its signature and its docstring."""
 
     @wraps(method, assigned=("__name__", "__doc__", "__annotations__"))
-    def call(self: BlockingCluster, /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
+    def call(self: BlockingCluster, /, *args: P.args, **kwargs: P.kwargs) -> T:
         __tracebackhide__ = True
         if self._child is not None:
-            return cast(_T, self._child.call(method.__name__, *args, **kwargs))
+            return cast(T, self._child.call(method.__name__, *args, **kwargs))
         return self._call(method(self._cluster, *args, **kwargs))
 
     return call
@@ -204,7 +201,7 @@ class BlockingCluster:
             loop.call_soon_threadsafe(end)
         self._thread.join(_PATCHED_JOIN_S if has_patched_threads() else None)
 
-    def _call(self, work: Coroutine[Any, Any, _T]) -> _T:
+    def _call[T](self, work: Coroutine[Any, Any, T]) -> T:
         __tracebackhide__ = True  # pytest shows the line of the test and the message
         try:
             self._cluster._forks.check()

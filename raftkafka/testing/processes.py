@@ -10,15 +10,13 @@ import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.operations.local.layout import NodePlace
 from raftkafka.operations.local.processes import Children, last_words, readiness
 from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.faults.plan import FaultPlan
 from raftkafka.testing.story import Story
-
-_T = TypeVar("_T")
 
 _POLL_S: Final = 0.01
 
@@ -79,5 +77,5 @@ class ProcessNodes:
         await self._run(self._children.stop_all)
         self._thread.shutdown()
 
-    async def _run(self, call: Callable[[], _T]) -> _T:
+    async def _run[T](self, call: Callable[[], T]) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._thread, call)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Coroutine, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from raftkafka.client import ConsumerRecord, TopicPartition
 from raftkafka.testing.blocking import BlockingCluster
@@ -13,8 +13,6 @@ from raftkafka.testing.cluster import WAIT_S
 from raftkafka.testing.contents import Contents
 from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.share_records import SharedRecord
-
-_T = TypeVar("_T")
 
 
 class RemoteCluster:
@@ -53,7 +51,7 @@ class RemoteCluster:
         raise ClusterError(f"{name} is not available on a cluster that all workers share; use the fixture rk_cluster")
 
 
-def _run(work: Coroutine[Any, Any, _T]) -> _T:
+def _run[T](work: Coroutine[Any, Any, T]) -> T:
     """Uses a thread, because the caller may be running an event loop."""
     with ThreadPoolExecutor(1) as thread:
         return thread.submit(asyncio.run, work).result()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from raftkafka._input_files import Limit, parse_list, read_argument
 from raftkafka.model.errors import RaftKafkaError
@@ -11,10 +10,8 @@ from raftkafka.model.escaping import abridged
 from raftkafka.model.text_files import decode
 from raftkafka.text_formats.reassignments import FormatError
 
-Content = TypeVar("Content")
 
-
-def read(path: str, parse: Callable[[str], Content]) -> Content:
+def read[Content](path: str, parse: Callable[[str], Content]) -> Content:
     """Apply `parse` to the file, or to stdin for `-`.
 
     Raises:
@@ -29,7 +26,7 @@ def read_text(path: str, limit: Limit) -> str:
     return _parsed(path, read_argument(path, limit), str)
 
 
-def _parsed(path: str, content: bytes, parse: Callable[[str], Content]) -> Content:
+def _parsed[Content](path: str, content: bytes, parse: Callable[[str], Content]) -> Content:
     try:
         file = decode(content)
         if (number := file.first_foreign_line()) is not None:

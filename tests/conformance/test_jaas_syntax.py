@@ -61,7 +61,7 @@ def assert_same(texts, theirs, read):
     for text, verdict in zip(texts, theirs, strict=True):
         try:
             ours = read(text)
-        except (ValueError, ConfigurationError):
+        except ValueError, ConfigurationError:
             ours = None
         assert ours == (None if isinstance(verdict, Thrown) else verdict), (text, verdict)
     assert len(texts) / 10 < sum(isinstance(each, Thrown) for each in theirs) < len(texts) * 9 / 10

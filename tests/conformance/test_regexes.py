@@ -69,7 +69,7 @@ def test_generated_regexes_have_the_outcome_that_they_have_in_kafka():
     rng = random.Random(1)
     texts = [regex(rng) for _ in range(REGEXES)]
     texts = [each for each in texts if "[:]" not in each]  # RE2/J takes it for a class name, and refuses it
-    found = Counter(map(outcome, texts, verdicts("RegexJudge", [(each, *NAMES) for each in texts])))
+    found = Counter(map(outcome, texts, verdicts("RegexJudge", [(each, *NAMES) for each in texts]), strict=True))
     print(found)
     assert sorted(found.keys() - {"matched", "unmatched", "refused", "too large", "case"}, key=len) == []
     assert min(found["matched"], found["refused"]) > REGEXES / 5

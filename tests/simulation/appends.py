@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatch
 from itertools import zip_longest
-from typing import Any, TypeVar
+from typing import Any
 from unittest.mock import patch
 
 from raftkafka.broker.responses import timeouts
@@ -22,8 +22,6 @@ from tests.support.simulated.disk import SimFile
 FEW_APPENDS = 10
 """Python writes the first batches of a segment, an epoch and a transaction, so a run with so few may have no others."""
 
-_Outcome = TypeVar("_Outcome", bound=Any)
-
 
 @contextmanager
 def in_python() -> Iterator[None]:
@@ -35,7 +33,7 @@ def in_python() -> Iterator[None]:
         COMPILED.reset(token)
 
 
-def both_ways(simulate: Callable[[], _Outcome], *, has_bursts: bool = False) -> _Outcome:
+def both_ways[Outcome: Any](simulate: Callable[[], Outcome], *, has_bursts: bool = False) -> Outcome:
     """Call `simulate` twice. Return the outcome of the compiled run, with a violation for each difference.
 
     Four things would interleave differently, and happen in neither run. Work does not pause, because the Python code has

@@ -9,7 +9,7 @@ from collections.abc import Callable, Coroutine, Iterable
 from contextlib import AbstractContextManager, ExitStack
 from dataclasses import dataclass, field, replace
 from random import Random
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from tests.simulation.checkers import catalogue, no_stall
 from tests.simulation.task_failures import noting_contained
@@ -101,9 +101,6 @@ class Feature:
         return Tally()
 
 
-_Feature = TypeVar("_Feature", bound=Feature)
-
-
 @dataclass(frozen=True, kw_only=True)
 class Scenario:
     """`shape` makes the cluster from the seed and `Run.choices`. `salt` makes these differ between scenarios."""
@@ -153,7 +150,7 @@ class Run:
             nodes = [node for world in (self.world, *self.world.neighbors) for node in world.nodes.values()]
             configure(nodes, "log", journal_bytes=SMALL_JOURNAL_BYTES)
 
-    def feature(self, kind: type[_Feature]) -> _Feature:
+    def feature[FeatureT: Feature](self, kind: type[FeatureT]) -> FeatureT:
         return next(each for each in self.features if isinstance(each, kind))
 
     def background(self, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:

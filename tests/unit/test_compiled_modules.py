@@ -23,9 +23,7 @@ CAN_COMPILE = shutil.which("cc") is not None and Path(sysconfig.get_path("includ
 
 UNSUITABLE = {
     "3.16": lambda patch: patch.setattr(sys, "version_info", (3, 16, 0, "final", 0)),
-    "3.10": lambda patch: patch.setattr(sys, "version_info", (3, 10, 0, "final", 0)),
     "a free-threaded build": lambda patch: patch.setattr(sys, "abiflags", "t"),
-    "without its lock": lambda patch: patch.setattr(sys, "_is_gil_enabled", lambda: False, raising=False),
     "PyPy": lambda patch: patch.setattr(sys.implementation, "name", "pypy"),
 }
 
@@ -72,11 +70,9 @@ def test_the_package_uses_every_module_unless_the_switch_is_off(switch):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("minor", [11, 12, 13, 14, 15])
-def test_a_supported_version_builds_the_modules_of_its_platform(monkeypatch, minor):
-    monkeypatch.setattr(sys, "version_info", (3, minor, 0, "final", 0))
+def test_a_supported_version_builds_the_modules_of_its_platform(monkeypatch):
+    monkeypatch.setattr(sys, "version_info", (3, 15, 0, "final", 0))
     monkeypatch.setattr(sys, "abiflags", "")
-    monkeypatch.setattr(sys, "_is_gil_enabled", lambda: True, raising=False)
     monkeypatch.setattr(sys, "platform", "linux")
     assert built(monkeypatch) == {f"{each.parent.name}.{each.stem}" for each in PACKAGE.rglob("*.c")}
     monkeypatch.setattr(sys, "platform", "darwin")

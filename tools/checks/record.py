@@ -79,7 +79,7 @@ class Record:
             failures = sum(not each.has_passed for each in earlier)
             rows.append((name, self.verdict(name, source), *ran, str(failures or "")))
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-        return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+        return "\n".join("  ".join(map(str.ljust, row, widths, strict=False)).rstrip() for row in rows)
 
 
 def _minutes(seconds: float) -> str:

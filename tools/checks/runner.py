@@ -44,7 +44,7 @@ class Runner:
     def log_of(self, name: str) -> Path:
         return self._logs / f"{name}.log"
 
-    def run(self, parts: Sequence[Part]) -> Generator[Outcome, None, None]:
+    def run(self, parts: Sequence[Part]) -> Generator[Outcome]:
         """Start the parts in their order, and yield each as it ends. Closing the iterator stops the rest."""
         self._logs.mkdir(parents=True, exist_ok=True)
         with ThreadPoolExecutor(self._jobs) as timely, ThreadPoolExecutor(self._jobs) as patient:

@@ -136,7 +136,7 @@ async def _compact_all(scene: Scene) -> None:
     async with scene.measured():
         await scene.node.order("duty", "compaction")
     after = await _first_offsets(scene, scene.partitions())
-    demand(all(map(operator.lt, before, after)), "the logs are not compacted")
+    demand(all(map(operator.lt, before, after, strict=False)), "the logs are not compacted")
     await alter_topics(scene, {"cleanup.policy": None})
 
 

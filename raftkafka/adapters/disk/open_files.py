@@ -15,13 +15,12 @@ from collections import OrderedDict
 from collections.abc import Callable
 from contextlib import suppress
 from threading import Lock
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from raftkafka.model.errors import NoDescriptorError
 
 _log = logging.getLogger("raftkafka.log")
 
-_T = TypeVar("_T")
 
 LOOKS: Final = 16
 """The number of files to examine per descriptor to reclaim, before falling back to a full scan."""
@@ -159,7 +158,7 @@ class SpareDescriptor:
     def __del__(self) -> None:
         self._give()
 
-    def for_a_moment(self, call: Callable[[], _T]) -> _T:
+    def for_a_moment[T](self, call: Callable[[], T]) -> T:
         """Run `call`, which briefly opens a file. Release the spare descriptor for it if no other is available."""
         try:
             return call()

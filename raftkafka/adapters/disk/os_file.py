@@ -43,7 +43,7 @@ _FALLOC_FL_KEEP_SIZE: Final = 1
 def _bind_fallocate() -> Callable[[int, int, int, int], int] | None:
     try:
         function = ctypes.CDLL(None, use_errno=True).fallocate
-    except (OSError, AttributeError):
+    except OSError, AttributeError:
         return None
     function.argtypes = (ctypes.c_int, ctypes.c_int, ctypes.c_int64, ctypes.c_int64)
     function.restype = ctypes.c_int

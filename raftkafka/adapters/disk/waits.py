@@ -5,12 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from concurrent.futures import Executor, Future
 from contextlib import contextmanager
-from typing import ParamSpec, TypeVar
 
 from raftkafka.ports.disk import Action, Wait
-
-_P = ParamSpec("_P")
-_T = TypeVar("_T")
 
 
 class Waits:
@@ -42,8 +38,8 @@ class Watched(Executor):
         self._action: Action = action
         self._path = path
 
-    def submit(self, call: Callable[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> Future[_T]:
-        def run() -> _T:
+    def submit[**P, T](self, call: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+        def run() -> T:
             with self._waits.during(self._action, self._path):
                 return call(*args, **kwargs)
 

@@ -26,7 +26,7 @@ from raftkafka.client.connection.connection import (
     NodeCredentials,
     RequestTimedOutError,
 )
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.broker_lifecycle import BrokerHeartbeat
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.backoff import Backoff
@@ -92,9 +92,9 @@ class NodePeers:
         self._connections: dict[tuple[NodeId, str], _PeerConnection] = {}
         self._closed = False
 
-    async def request(
-        self, node_id: NodeId, request: Request[ResponseT_co], *, timeout_s: float, purpose: str = "control"
-    ) -> ResponseT_co:
+    async def request[Reply: Response](
+        self, node_id: NodeId, request: Request[Reply], *, timeout_s: float, purpose: str = "control"
+    ) -> Reply:
         """See `ports.peer.Peers.request`. An error in place of a response is raised as ApiError."""
         # Their senders repeat these anyway, and a check would only delay them.
         is_periodic = purpose.startswith(FETCH) or type(request) is BrokerHeartbeat
@@ -111,7 +111,7 @@ class NodePeers:
                         if not may_repeat:
                             raise
                         may_repeat = checks = False
-                    except (asyncio.CancelledError, RequestTimedOutError):
+                    except asyncio.CancelledError, RequestTimedOutError:
                         self._abort_if_silent(connection, sent_at, timeout_s)
                         raise
         except TimeoutError as error:
@@ -146,7 +146,7 @@ class NodePeers:
                     in_a_hurry=True,
                 )
                 await connection.request(ApiVersions(), timeout_s=longest_s)
-        except (TimeoutError, ConnectionFailedError, ConnectionClosedError, RequestTimedOutError, ApiError):
+        except TimeoutError, ConnectionFailedError, ConnectionClosedError, RequestTimedOutError, ApiError:
             return False
         else:
             return True
@@ -246,7 +246,7 @@ class NodePeers:
         try:
             with PatientTimeout(self._timeouts, node_id, timeout_s):
                 await connection.request(ApiVersions(), timeout_s=timeout_s + EXTENSION_MAX_S)
-        except (TimeoutError, ConnectionClosedError, RequestTimedOutError, ApiError):
+        except TimeoutError, ConnectionClosedError, RequestTimedOutError, ApiError:
             return False
         return True
 

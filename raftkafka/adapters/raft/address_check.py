@@ -31,7 +31,7 @@ async def answers(voter: RaftVoter, auth: NodeAuthClient, tls: SSLContext | None
                 await check.proved
             finally:
                 transport.abort()
-    except (OSError, TimeoutError, ProtocolError, ValueError):
+    except OSError, TimeoutError, ProtocolError, ValueError:
         return False
     return auth.peer_identity.directory_id == voter.directory_id
 

@@ -315,7 +315,7 @@ class Network:
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT_S + self._slack_s(voter.node_id)):
                 await connect(lambda: link, voter.host, voter.port, tls=self._client_tls(), in_a_hurry=True)
-        except (Exception, asyncio.CancelledError):
+        except Exception, asyncio.CancelledError:
             link.abandon()
             raise
         return link

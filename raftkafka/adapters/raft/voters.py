@@ -38,7 +38,7 @@ def why_unreadable(voters: VoterSet) -> str | None:
         return f"the host of a voter has at most {_HOST_CHARS_MAX} characters"
     try:
         decode(encode(voters))
-    except (CorruptionError, ValueError):
+    except CorruptionError, ValueError:
         return f"there are 1 to {VOTERS_MAX} voters, each with its own id of at least 0, a host and a port"
     return None
 

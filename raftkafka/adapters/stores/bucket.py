@@ -11,7 +11,7 @@ from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import obstore
 from obstore.exceptions import BaseError
@@ -51,7 +51,6 @@ DELETE_NAMES: Final = {"s3": 250, "az": 250, "gs": 30}
 _OBSTORE_ERRORS: Final = (BaseError, OSError, ValueError)
 _NO_TAG: Final = "0" * 32
 """An ETag that no object has."""
-_T = TypeVar("_T")
 
 
 class BucketStore:
@@ -183,7 +182,7 @@ class BucketStore:
             return
         try:
             secret = text_of(await asyncio.to_thread(read_bounded, path, SECRETS)).strip()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return
         # An empty secret would select the platform's credentials.
         if secret and secret != self._secret:
@@ -247,7 +246,7 @@ class BucketStore:
     async def _delete_together(self, names: Sequence[str]) -> None:
         await _repeating(lambda: self._call(names[0], obstore.delete_async(self._client, names)))
 
-    async def _call(self, name: str, request: Awaitable[_T], *, sent_bytes: int = 0, asked_bytes: int = 0) -> _T:
+    async def _call[T](self, name: str, request: Awaitable[T], *, sent_bytes: int = 0, asked_bytes: int = 0) -> T:
         """Await a request of obstore for the object `name`, within the timeout. Raises StoreError."""
         try:
             async with asyncio.timeout(TIMEOUT_S + (sent_bytes + asked_bytes) / SLOWEST_BYTES_PER_S):

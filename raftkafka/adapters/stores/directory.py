@@ -15,7 +15,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from raftkafka.adapters.stores.probe import probe
 from raftkafka.adapters.system.thread_pool import ThreadPool
@@ -33,8 +33,6 @@ LOCK: Final = ".lock"
 """The file that is locked during a swap, by any node."""
 WRITE_ATTEMPTS: Final = 5
 NAME_SHOWN_CHARS: Final = 200
-
-_T = TypeVar("_T")
 
 
 class DirectoryStore:
@@ -133,7 +131,7 @@ class DirectoryStore:
             raise BadObjectError(f"the object {name[:NAME_SHOWN_CHARS]!r} cannot be in {self.describe('')}")
         return self._root / name
 
-    async def _in_thread(self, name: str, work: Callable[[Path], _T]) -> _T:
+    async def _in_thread[T](self, name: str, work: Callable[[Path], T]) -> T:
         """Call `work` with the path of `name` in one of the store's threads, within the timeout. Raises StoreError."""
         submitted = self._threads.submit(work, self._path(name))
         self._unfinished.add(submitted)

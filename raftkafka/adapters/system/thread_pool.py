@@ -13,14 +13,12 @@ from contextlib import suppress
 from functools import partial
 from queue import Empty, SimpleQueue
 from threading import RLock, Thread, current_thread
-from typing import Final, ParamSpec, TypeVar
+from typing import Final
 
 from raftkafka.adapters.system.forks import forget_in_child
 
 IDLE_S: Final = 10.0
 
-_P = ParamSpec("_P")
-_T = TypeVar("_T")
 _Job = Callable[[], None]
 
 
@@ -42,8 +40,8 @@ class ThreadPool(Executor):
         self._waiting: deque[_Job] = deque()
         self._idle: list[SimpleQueue[_Job | None]] = []
 
-    def submit(self, call: Callable[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> Future[_T]:
-        future: Future[_T] = Future()
+    def submit[**P, T](self, call: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+        future: Future[T] = Future()
         self.start(partial(_complete, future, partial(call, *args, **kwargs)))
         return future
 
@@ -106,7 +104,7 @@ class ThreadPool(Executor):
         return inbox.get()
 
 
-def _complete(future: Future[_T], call: Callable[[], _T]) -> None:
+def _complete[T](future: Future[T], call: Callable[[], T]) -> None:
     if future.set_running_or_notify_cancel():
         try:
             result = call()

@@ -71,7 +71,7 @@ def _can_be_named(anchors: Sequence[bytes]) -> bool:
         certificates = [certificate_of(each) for each in anchors]
         subjects = {each.subject for each in certificates}
         return all(each.issuer in subjects or _is_authority(each) for each in certificates)
-    except (CorruptionError, ConfigurationError):
+    except CorruptionError, ConfigurationError:
         return False
 
 

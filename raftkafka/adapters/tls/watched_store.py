@@ -3,24 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 from raftkafka.adapters.system.file_stamps import stamp_of
 from raftkafka.client.connection.stores import source_of
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.settings.tls import StoreSettings
 
-_T = TypeVar("_T")
 
-
-class WatchedStore(Generic[_T]):
+class WatchedStore[T]:
     """`content` is the last that could be read, and `error` says why the file cannot be read now.
 
     Raises:
         ConfigurationError: the first read has failed.
     """
 
-    def __init__(self, settings: StoreSettings, prefix: str, read: Callable[[], _T]) -> None:
+    def __init__(self, settings: StoreSettings, prefix: str, read: Callable[[], T]) -> None:
         self.settings = settings
         self.source = source_of(settings, prefix)
         self._read = read

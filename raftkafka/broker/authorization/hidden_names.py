@@ -8,13 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import TopicId
 from raftkafka.model.slices import sliced_rows
 
-_T = TypeVar("_T")
 _CODE_OF: Final = {
     "error_message": "error_code",
     "acknowledge_error_message": "acknowledge_error_code",
@@ -23,7 +22,7 @@ _CODE_OF: Final = {
 """The fields that explain an error, and the field of that error's code."""
 
 
-def without_texts(answer: _T) -> _T:
+def without_texts[T](answer: T) -> T:
     """The response or row without the explanations of its errors. That of a missing right names nothing, and stays."""
     texts = {
         text: None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.broker.authorization.consumer_groups import HIDDEN_TOPIC, why_not_describe
 from raftkafka.broker.authorization.hidden_names import without_hidden_names
@@ -22,7 +22,6 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclOperation, AclResourceType
 from raftkafka.model.slices import sliced, sliced_rows
 
-_T = TypeVar("_T")
 _DESCRIBE: Final = AclOperation.DESCRIBE
 _READ: Final = AclOperation.READ
 _GROUP: Final = AclResourceType.GROUP
@@ -35,12 +34,12 @@ def _refused(request: Request, code: ErrorCode) -> Response:
     return request.refusal(code, SENTENCES.get(code))
 
 
-def _split(
-    access: Access, operation: AclOperation, rows: Sequence[_T], name_of: Callable[[_T], str]
-) -> tuple[tuple[_T, ...], list[_T]]:
+def _split[T](
+    access: Access, operation: AclOperation, rows: Sequence[T], name_of: Callable[[T], str]
+) -> tuple[tuple[T, ...], list[T]]:
     """The rows whose topics are allowed, and the others."""
-    allowed: list[_T] = []
-    refused: list[_T] = []
+    allowed: list[T] = []
+    refused: list[T] = []
     for row in sliced_rows(rows):
         (refused if access.why_not(operation, _TOPIC, name_of(row)) else allowed).append(row)
     return tuple(allowed), refused

@@ -10,7 +10,7 @@ import asyncio
 from collections import deque
 from collections.abc import AsyncGenerator, Iterable, Iterator, Sequence
 from itertools import repeat
-from typing import Final, Generic, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from crc32c import crc32c
 
@@ -33,8 +33,6 @@ PIECE_BYTES: Final = 32 << 10
 GAP_BYTES: Final = 128 << 10
 """Downloading so much in vain between two pieces is cheaper than another request."""
 
-_T = TypeVar("_T")
-
 
 class _Request:
     """One request for a range of an object. `pieces` may grow until the caller next yields to the event loop."""
@@ -49,24 +47,24 @@ class _Request:
         return piece.position - (last.position + last.size)
 
 
-class _Requested(NamedTuple, Generic[_T]):
+class _Requested[T](NamedTuple):
     """A piece that is requested and not yet used."""
 
-    label: _T
+    label: T
     piece: Piece
     request: _Request
     cost_bytes: int
 
 
-async def downloaded(
-    reader: BackupReader, wanted: Iterable[tuple[_T, Piece]]
-) -> AsyncGenerator[tuple[_T, Piece, Content | StoreError], None]:
+async def downloaded[T](
+    reader: BackupReader, wanted: Iterable[tuple[T, Piece]]
+) -> AsyncGenerator[tuple[T, Piece, Content | StoreError]]:
     """Yield the caller's label, the piece, and its content or its failure, in the order of `wanted`.
 
     `wanted` is read lazily. The caller closes the generator, which cancels the remaining requests.
     """
     remaining = iter(wanted)
-    ahead: deque[_Requested[_T]] = deque()
+    ahead: deque[_Requested[T]] = deque()
     ahead_bytes = 0
     budget_bytes = min(FIRST_AHEAD_BYTES, AHEAD_BYTES)
     keep_freed_buffers()
@@ -91,9 +89,9 @@ async def downloaded(
         await asyncio.gather(*unused, return_exceptions=True)
 
 
-def _request_more(
-    reader: BackupReader, remaining: Iterator[tuple[_T, Piece]], *, budget_bytes: int
-) -> Iterator[_Requested[_T]]:
+def _request_more[T](
+    reader: BackupReader, remaining: Iterator[tuple[T, Piece]], *, budget_bytes: int
+) -> Iterator[_Requested[T]]:
     """Take pieces from `remaining` and request them, until the budget is used up."""
     last_requests: dict[str, _Request] = {}
     for label, piece in remaining:

@@ -131,9 +131,7 @@ class BackupReader:
         trails = await in_slices(points.decode_trails, b"".join(contents), {})
         return Ledger(parts=parts, trails=trails)
 
-    async def pieces(
-        self, prefix: str, key: TopicIdPartition, trail: Trail, offset: int
-    ) -> AsyncGenerator[Piece, None]:
+    async def pieces(self, prefix: str, key: TopicIdPartition, trail: Trail, offset: int) -> AsyncGenerator[Piece]:
         """The byte ranges that have a partition's batches from `offset` on: first in its remote log, then in its extents.
 
         A piece may also have batches before that offset, or beyond the trail's end. Raises LostListingError.

@@ -40,7 +40,7 @@ async def log_unsaved(services: Services, reader: BackupReader, *, has_majority:
         try:
             async with asyncio.timeout(READ_S):
                 trails = (await reader.point(*parsed)).trails
-        except (StoreError, TimeoutError):
+        except StoreError, TimeoutError:
             age_s = max(0, services.clock.now_ms() - saved.time_ms) // 1000
             _log.warning("the backup has no records of the last %d s; this node cannot tell whether it has any", age_s)
             return

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Protocol, TypeVar, cast
+from typing import Any, Protocol, cast
 
 from raftkafka.broker.controller.leadership import Leadership
 from raftkafka.broker.controller.migration import NOT_MIGRATED
@@ -18,12 +18,10 @@ from raftkafka.metadata.decide import (
     Decision,
 )
 from raftkafka.metadata.image import Image
-from raftkafka.model.api import Request, Response, ResponseT_co, requests
+from raftkafka.model.api import Request, Response, requests
 from raftkafka.model.api.facts import ServedBy
 from raftkafka.model.context import MeteredClient, RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, InvariantViolationError
-
-_S = TypeVar("_S", bound=Service)
 
 
 class Guard(Protocol):
@@ -95,7 +93,7 @@ class Controller:
         if names := ", ".join(sorted([each.__name__ for each in declared ^ self._routes.keys()])):
             raise InvariantViolationError(f"these APIs need both `ServedBy.CONTROLLER` and a service's route: {names}")
 
-    def service(self, kind: type[_S]) -> _S:
+    def service[S: Service](self, kind: type[S]) -> S:
         """The service of this class."""
         return next(each for each in self.leadership.services if isinstance(each, kind))
 
@@ -103,9 +101,9 @@ class Controller:
         """End all services for good."""
         await self.leadership.stop()
 
-    async def handle(
-        self, request: Request[ResponseT_co], caller: RequestContext | None = None, metered: MeteredClient | None = None
-    ) -> ResponseT_co:
+    async def handle[Reply: Response](
+        self, request: Request[Reply], caller: RequestContext | None = None, metered: MeteredClient | None = None
+    ) -> Reply:
         """Handle a request of the client `caller`, or of a node. The quota of `metered` pays for it.
 
         Raises:
@@ -132,7 +130,7 @@ class Controller:
             case _:
                 # `_decide` refuses it, but a caller without rights learns only of those.
                 response = await self._submit_permitted_rows(caller, request)
-        return cast(ResponseT_co, response)  # The route was chosen by the class of the request.
+        return cast(Reply, response)  # The route was chosen by the class of the request.
 
     def check_here(self, caller: RequestContext | None, request: Request, proceed: Callable[[Any], Any]) -> Any:
         """Apply the guard with this node's image, to a request that does not pass through this node's queue."""
@@ -153,13 +151,13 @@ class Controller:
 
         return await self.submit(decide)
 
-    async def _submit_for(
-        self, caller: RequestContext | None, request: Request, decide: Callable[[Image], Decision[ResponseT_co]]
-    ) -> ResponseT_co:
+    async def _submit_for[Reply: Response](
+        self, caller: RequestContext | None, request: Request, decide: Callable[[Image], Decision[Reply]]
+    ) -> Reply:
         """Submit a decision for a request that the guard allows or refuses as a whole."""
 
-        def guarded(image: Image) -> Decision[ResponseT_co]:
-            decision: Decision[ResponseT_co] = self._guarded(caller, image, request, lambda _: decide(image))
+        def guarded(image: Image) -> Decision[Reply]:
+            decision: Decision[Reply] = self._guarded(caller, image, request, lambda _: decide(image))
             return decision
 
         return await self.submit(guarded)

@@ -27,7 +27,7 @@ from raftkafka.metadata.commands import Command, FenceBroker, NoteTime, level_of
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.image import Image
 from raftkafka.metadata.size_limit import SizeLimit
-from raftkafka.model.api import Response, ResponseT_co
+from raftkafka.model.api import Response
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.features import needs_level
 from raftkafka.model.ids import RaftIndex, Term, TimestampMs
@@ -79,7 +79,7 @@ class ControllerQueue:
         self._size_limit = SizeLimit()
         self._term: Term | None = None
 
-    async def submit(self, decide: Callable[[Image], Decision[ResponseT_co]]) -> ResponseT_co:
+    async def submit[Reply: Response](self, decide: Callable[[Image], Decision[Reply]]) -> Reply:
         """The response of the decision once its commands are applied on this node.
 
         Raises:
@@ -92,7 +92,7 @@ class ControllerQueue:
                 ErrorCode.THROTTLING_QUOTA_EXCEEDED, f"{WAITING_MAX} controller requests are waiting already"
             )
         loop = asyncio.get_running_loop()
-        answer: asyncio.Future[ResponseT_co] = loop.create_future()
+        answer: asyncio.Future[Reply] = loop.create_future()
         self._waiting.append(_Waiting(decide, answer))
         self._task.start()
         return await answer

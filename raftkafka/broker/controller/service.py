@@ -7,7 +7,7 @@ from typing import Any, Protocol
 
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.image import Image
-from raftkafka.model.api import Request, Response, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.context import MeteredClient
 from raftkafka.model.frozen import frozen
 
@@ -15,7 +15,7 @@ from raftkafka.model.frozen import frozen
 class Submit(Protocol):
     """Queues a decision, and returns its response once its commands are applied. Raises ApiError."""
 
-    def __call__(self, decide: Callable[[Image], Decision[ResponseT_co]], /) -> Awaitable[ResponseT_co]: ...
+    def __call__[Reply: Response](self, decide: Callable[[Image], Decision[Reply]], /) -> Awaitable[Reply]: ...
 
 
 @frozen

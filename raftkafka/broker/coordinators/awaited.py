@@ -4,13 +4,10 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.responses.timeouts import Timeouts
 from raftkafka.model.errors import ErrorCode
-
-_T = TypeVar("_T")
 
 
 class CommitWait(ABC):
@@ -35,13 +32,13 @@ class CommitWait(ABC):
     def _finish(self, code: ErrorCode) -> None: ...
 
 
-class Awaited(CommitWait, Generic[_T]):
+class Awaited[T](CommitWait):
     """`respond` makes the `answer` from the outcome of the commit, and may pause."""
 
     __slots__ = ("_respond", "answer")
 
-    def __init__(self, respond: Callable[[ErrorCode], _T], timeouts: Timeouts, timeout_s: float) -> None:
-        self.answer: Pending[_T] = Pending()
+    def __init__(self, respond: Callable[[ErrorCode], T], timeouts: Timeouts, timeout_s: float) -> None:
+        self.answer: Pending[T] = Pending()
         self._respond = respond
         CommitWait.__init__(self, timeouts, timeout_s)
 

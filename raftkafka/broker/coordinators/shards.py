@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.coordinators.log import CoordinatorLog
@@ -21,22 +21,19 @@ class Shard(Protocol):
     def close(self) -> None: ...
 
 
-_S = TypeVar("_S", bound=Shard)
-
-
-class Shards(ABC, Generic[_S]):
+class Shards[S: Shard](ABC):
     """The base of both coordinators. With `spans_epochs`, a shard stays if this broker also leads the next epoch."""
 
     def __init__(self, topic: InternalTopic, *, spans_epochs: bool) -> None:
         self.topic = topic
         self._epochs_ahead = (0, 1) if spans_epochs else (0,)
-        self._shards: dict[TopicIdPartition, _S] = {}
+        self._shards: dict[TopicIdPartition, S] = {}
 
-    def __iter__(self) -> Iterator[_S]:
+    def __iter__(self) -> Iterator[S]:
         return iter(list(self._shards.values()))
 
     @abstractmethod
-    def _new_shard(self, partition: Partition) -> _S: ...
+    def _new_shard(self, partition: Partition) -> S: ...
 
     def role_changed(self, partition: Partition) -> None:
         """Called when `partition` may have gained or lost leadership."""
@@ -54,7 +51,7 @@ class Shards(ABC, Generic[_S]):
             shard = self._shards[key] = self._new_shard(partition)
             shard.start()
 
-    def shard_of(self, name: str) -> _S:
+    def shard_of(self, name: str) -> S:
         """The shard of a group or transactional id. Raises ApiError: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS."""
         key = self.topic.partition_of(name)
         shard = None if key is None else self._shards.get(key)
@@ -68,6 +65,6 @@ class Shards(ABC, Generic[_S]):
         for key, shard in list(self._shards.items()):
             self._drop(key, shard)
 
-    def _drop(self, key: TopicIdPartition, shard: _S) -> None:
+    def _drop(self, key: TopicIdPartition, shard: S) -> None:
         del self._shards[key]
         shard.close()

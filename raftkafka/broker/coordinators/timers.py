@@ -10,31 +10,28 @@ from collections.abc import Callable
 from functools import partial
 from heapq import heappop, heappush
 from math import inf
-from typing import Generic, TypeVar
 
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.slices import pause
 
-_K = TypeVar("_K", bound=str)
 
-
-class Timers(Generic[_K]):
+class Timers[K: str]:
     """At most one timer for each key. `on_due` checks for itself whether there is still something to do."""
 
-    def __init__(self, on_due: Callable[[_K], None]) -> None:
+    def __init__(self, on_due: Callable[[K], None]) -> None:
         self._on_due = on_due
         self._loop = asyncio.get_running_loop()
-        self._times: dict[_K, float] = {}
-        self._heap: list[tuple[float, _K]] = []
+        self._times: dict[K, float] = {}
+        self._heap: list[tuple[float, K]] = []
         """May also hold times that an earlier one has replaced."""
         self._timer: asyncio.Handle | None = None
         self._rings_at = inf
         self._backlog = Backlog()
         self._stopped = False
 
-    def set(self, key: _K, at: float) -> None:
+    def set(self, key: K, at: float) -> None:
         """Call `on_due` at the loop's time `at`, unless the key already has an earlier timer."""
         if at < self._times.get(key, inf) and not self._stopped:
             self._times[key] = at
@@ -49,7 +46,7 @@ class Timers(Generic[_K]):
         if self._timer is not None:
             self._timer.cancel()
 
-    def _retry(self, key: _K, problem: str) -> None:
+    def _retry(self, key: K, problem: str) -> None:
         self.set(key, self._loop.time() + runner.RETRIES.max_s)
 
     def _arm(self) -> None:

@@ -256,7 +256,7 @@ class FetchAnswer:
             return False
         try:
             read = planned.outcome()
-        except (CorruptionError, StorageError):
+        except CorruptionError, StorageError:
             return False  # `_complete` meets the error again, and deals with it
         if read is None or (read.unfit_bytes and deferred.is_first):
             return False

@@ -3,23 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Generic, TypeVar
 
 from raftkafka.metadata.group_configs import GROUPS_MAX, overridden
 from raftkafka.metadata.image import Image
 from raftkafka.model.ids import GroupId
 from raftkafka.settings.values import ConsumerGroupSettings, ShareGroupSettings
 
-_Settings = TypeVar("_Settings", ConsumerGroupSettings, ShareGroupSettings)
 
+class _OfOneKind[Settings: (ConsumerGroupSettings, ShareGroupSettings)]:
+    def __init__(self, settings: Settings) -> None:
+        self._settings: Settings = settings
+        self._plain: Settings = overridden(settings, {})
+        self._known: dict[GroupId, tuple[Mapping[str, str], Settings]] = {}
 
-class _OfOneKind(Generic[_Settings]):
-    def __init__(self, settings: _Settings) -> None:
-        self._settings: _Settings = settings
-        self._plain: _Settings = overridden(settings, {})
-        self._known: dict[GroupId, tuple[Mapping[str, str], _Settings]] = {}
-
-    def of(self, image: Image, group_id: GroupId) -> _Settings:
+    def of(self, image: Image, group_id: GroupId) -> Settings:
         own = image.group_configs.get(group_id)
         if own is None:
             return self._plain

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
 from raftkafka.broker.groups.assigning import Assigning
 from raftkafka.broker.groups.classic_groups import ClassicGroups
@@ -32,13 +32,12 @@ from raftkafka.settings.values import ConsumerGroupSettings
 
 _log = logging.getLogger("raftkafka.groups")
 
-_T = TypeVar("_T")
 _E: Final = ErrorCode
 _REFUSALS_OF_UPGRADE: Final = (_E.GROUP_ID_NOT_FOUND, _E.GROUP_MAX_SIZE_REACHED, _E.INVALID_REGULAR_EXPRESSION)
 
 DISABLED: Final = "group.coordinator.rebalance.protocols lacks consumer"
 
-Soon: TypeAlias = _T | asyncio.Future[_T]
+type Soon[T] = T | asyncio.Future[T]
 MayDescribe = Callable[[str], bool] | None
 
 
@@ -340,7 +339,7 @@ class ConsumerGroups:
         journal = self._parts.journal
         return journal.refusal is not _E.NONE and group.written > journal.appended
 
-    def once_committed(self, group: Group, response: _T, failed: Callable[[ErrorCode], _T]) -> Soon[_T]:
+    def once_committed[T](self, group: Group, response: T, failed: Callable[[ErrorCode], T]) -> Soon[T]:
         return self._parts.journal.once_stored(group, response, failed)
 
 

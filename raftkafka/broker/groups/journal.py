@@ -14,7 +14,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.broker.backlog import Backlog
 from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded, Settle, told_to_clients
@@ -28,7 +28,6 @@ from raftkafka.model.slices import pause
 from raftkafka.record.build import RECORD_OVERHEAD_MAX
 
 _log = logging.getLogger("raftkafka.groups")
-_T = TypeVar("_T")
 
 RECORDS_PER_BATCH: Final = 500
 STEP_RECORDS_MAX: Final = 16
@@ -73,21 +72,21 @@ class Journal:
         else:
             self._queue.append(append)
 
-    def once_stored(
-        self, group: Group, response: _T, failed: Callable[[ErrorCode], _T], *, min_timeout_s: float = 0.0
-    ) -> _T | asyncio.Future[_T]:
+    def once_stored[T](
+        self, group: Group, response: T, failed: Callable[[ErrorCode], T], *, min_timeout_s: float = 0.0
+    ) -> T | asyncio.Future[T]:
         """`response` once the group's changes so far are committed. A change that cannot be encoded is not retriable."""
 
-        def respond(code: ErrorCode) -> _T:
+        def respond(code: ErrorCode) -> T:
             if code is _NONE:
                 return response
             return failed(ErrorCode.UNKNOWN_SERVER_ERROR if group.group_id == self._spoiled else code)
 
         return self.once_committed(group.written, respond, min_timeout_s=min_timeout_s)
 
-    def once_committed(
-        self, position: int, respond: Callable[[ErrorCode], _T], *, min_timeout_s: float = 0.0
-    ) -> _T | asyncio.Future[_T]:
+    def once_committed[T](
+        self, position: int, respond: Callable[[ErrorCode], T], *, min_timeout_s: float = 0.0
+    ) -> T | asyncio.Future[T]:
         """The response for the outcome of the records up to `position`."""
         if position <= self.committed:
             return respond(_NONE)

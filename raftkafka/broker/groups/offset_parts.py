@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.model.api.mirrors import CopiedOffset
 from raftkafka.model.slices import sliced, sliced_rows
@@ -11,8 +11,7 @@ from raftkafka.model.slices import sliced, sliced_rows
 ROW_BYTES: Final = 384
 """The most that an offset takes in a record or a request, with the name of its topic, without its group and metadata."""
 
-_Topic = TypeVar("_Topic")
-Rows = list[tuple[_Topic, list[CopiedOffset]]]
+type Rows[Topic] = list[tuple[Topic, list[CopiedOffset]]]
 """Topics with their offsets."""
 
 
@@ -21,9 +20,9 @@ def bytes_of(group: str, rows: Sequence[CopiedOffset]) -> int:
     return len(rows) * (ROW_BYTES + len(group.encode())) + sum([len(each.metadata.encode()) for each in rows])
 
 
-def split(group: str, topics: Rows[_Topic], *, bytes_max: int) -> list[Rows[_Topic]]:
+def split[Topic](group: str, topics: Rows[Topic], *, bytes_max: int) -> list[Rows[Topic]]:
     """Only a part with a single offset can exceed `bytes_max`. May pause."""
-    parts: list[Rows[_Topic]] = []
+    parts: list[Rows[Topic]] = []
     left = 0
     for topic, rows in sliced(topics):
         taken: list[CopiedOffset] = []

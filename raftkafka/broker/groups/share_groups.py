@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.broker.groups.parts import ShardParts
 from raftkafka.group.effects import Client
@@ -29,7 +29,6 @@ from raftkafka.model.slices import sliced, sliced_sort, sliced_sparsely
 from raftkafka.share import snapshot
 from raftkafka.share.timeouts import REQUEST_TIMEOUT_S
 
-_T = TypeVar("_T")
 _E: Final = ErrorCode
 
 
@@ -73,7 +72,7 @@ class ShareGroups:
             raise ApiError(_E.COORDINATOR_NOT_AVAILABLE, "the group is being deleted")
         return group, membership
 
-    def once_committed(self, group: Group, response: _T, failed: Callable[[ErrorCode], _T]) -> _T | asyncio.Future[_T]:
+    def once_committed[T](self, group: Group, response: T, failed: Callable[[ErrorCode], T]) -> T | asyncio.Future[T]:
         """A working group always has a write in flight, so a request that timed out would wait as long again."""
         return self._parts.journal.once_stored(group, response, failed, min_timeout_s=REQUEST_TIMEOUT_S)
 

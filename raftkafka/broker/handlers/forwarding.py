@@ -16,7 +16,7 @@ from typing import Final
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.requests.services import Handler, Services
-from raftkafka.model.api import Request, Response, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.facts import SentBy
 from raftkafka.model.context import MeteredClient, RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -28,15 +28,15 @@ ELECTION_WAIT_S: Final = 15.0
 ELECTION_POLL_S: Final = 0.05
 
 
-async def forward(
+async def forward[Reply: Response](
     channel: ControllerChannel,
     context: RequestContext,
-    request: Request[ResponseT_co],
+    request: Request[Reply],
     *,
     timeout_ms: int = _TIMEOUT_MAX_MS,
-    refused: Callable[[ApiError], ResponseT_co] | None = None,
+    refused: Callable[[ApiError], Reply] | None = None,
     metered: MeteredClient | None = None,
-) -> ResponseT_co:
+) -> Reply:
     """The controller's response, or on failure a refusal, which `refused` may build from the error.
 
     An Apache Kafka broker hides the election of a controller from its clients, and librdkafka does not retry after
@@ -69,7 +69,7 @@ async def forward(
             await sleep(ELECTION_POLL_S)
 
 
-def _refusal(request: Request[ResponseT_co], error: ApiError) -> ResponseT_co:
+def _refusal[Reply: Response](request: Request[Reply], error: ApiError) -> Reply:
     """A controller of an earlier release names only the number of an API that it lacks."""
     message = error.message
     if error.code is ErrorCode.UNSUPPORTED_VERSION and message.startswith("version "):

@@ -6,7 +6,7 @@ throttled connection. Invariant: a client is named only if the image has a quota
 
 from __future__ import annotations
 
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.broker.handlers.forwarding import forward
 from raftkafka.broker.membership.controller_channel import ControllerChannel
@@ -17,8 +17,6 @@ from raftkafka.model.api import Request
 from raftkafka.model.api.partitions import CreatePartitions, CreatePartitionsResponse
 from raftkafka.model.api.topics import CreateTopics, CreateTopicsResponse, DeleteTopics, DeleteTopicsResponse
 from raftkafka.model.context import MeteredClient, RequestContext
-
-_Response = TypeVar("_Response", bound=CreateTopicsResponse | CreatePartitionsResponse | DeleteTopicsResponse)
 
 STRICT_FROM: Final[dict[type[Request], int]] = {CreateTopics: 6, CreatePartitions: 3, DeleteTopics: 5}
 """The first version of each Kafka API whose clients know THROTTLING_QUOTA_EXCEEDED."""
@@ -35,9 +33,9 @@ def metered_client(image: Image, context: RequestContext, *, is_strict: bool) ->
     return MeteredClient(user=context.principal, client_id=client_id, is_strict=is_strict)
 
 
-async def forward_metered(
-    channel: ControllerChannel, image: Image, context: RequestContext, request: Request[_Response], *, timeout_ms: int
-) -> _Response:
+async def forward_metered[Response: CreateTopicsResponse | CreatePartitionsResponse | DeleteTopicsResponse](
+    channel: ControllerChannel, image: Image, context: RequestContext, request: Request[Response], *, timeout_ms: int
+) -> Response:
     """As `forward`, within the client's quota."""
     is_native = context.is_native
     metered = metered_client(image, context, is_strict=is_native or context.kafka_version >= STRICT_FROM[type(request)])

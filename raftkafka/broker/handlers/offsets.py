@@ -89,7 +89,7 @@ class OffsetsHandler:
             with only_light({}):
                 for wanted in sliced_sparsely(request.partitions):
                     rows.append(find(wanted))  # noqa: PERF401 - the rows before an exception are needed
-        except (HeavySearchError, _RemoteSearchError):
+        except HeavySearchError, _RemoteSearchError:
             return self._list_rest(request, find, rows)
         return api.ListOffsetsResponse(partitions=tuple(rows))
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.description_budget import DescriptionBudget
@@ -27,7 +27,6 @@ from raftkafka.model.ids import GroupId, TopicIdPartition
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.share import snapshot
 
-_T = TypeVar("_T")
 OFFSET_ROWS_MAX: Final = 200_000
 """A response takes no further group once it has this many partitions."""
 
@@ -139,7 +138,7 @@ class ShareGroupsHandler:
             return api.DeleteShareGroupOffsetsResponse(error_code=error.code, error_message=error.message)
 
 
-async def _ready(outcome: _T | asyncio.Future[_T]) -> _T:
+async def _ready[T](outcome: T | asyncio.Future[T]) -> T:
     return await outcome if isinstance(outcome, asyncio.Future) else outcome
 
 

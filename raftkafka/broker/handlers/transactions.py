@@ -111,7 +111,9 @@ class TransactionsHandler:
 
         def results() -> list[api.TxnMarkerResult]:
             return [
-                api.TxnMarkerResult(error_codes=tuple(map(told, sliced(marker.partitions), result.error_codes)))
+                api.TxnMarkerResult(
+                    error_codes=tuple(map(told, sliced(marker.partitions), result.error_codes, strict=False))
+                )
                 for marker, result in sliced(zip(request.markers, response.markers, strict=True))
             ]
 

@@ -11,7 +11,7 @@ from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.broker.jobs.problems import Job, ProblemKey
 from raftkafka.model.backoff import Backoff
@@ -24,7 +24,6 @@ GRACE_S: Final = 15.0
 CURRENT_JOB: Final[ContextVar[Job | None]] = ContextVar("job", default=None)
 
 Errors = tuple[type[Exception], ...]
-_T = TypeVar("_T")
 
 
 def current_job() -> Job | None:
@@ -42,7 +41,7 @@ def progressed() -> None:
         job.busy_since = job.problems.now()
 
 
-async def idle(waiting: Awaitable[_T]) -> _T:
+async def idle[T](waiting: Awaitable[T]) -> T:
     """Wait without an alarm: for new work, for a timer, or for another job that has an alarm of its own."""
     job = current_job()
     # A child task inherits the job, but its waits must not hide that the job itself hangs.
@@ -105,9 +104,9 @@ def cause_of(error: Exception) -> str:
     return str(error) or type(error).__name__
 
 
-async def retry(
-    attempt: Callable[[], Awaitable[_T]], *, on: Errors, backoff: Backoff = RETRIES, grace_s: float = GRACE_S
-) -> _T:
+async def retry[T](
+    attempt: Callable[[], Awaitable[T]], *, on: Errors, backoff: Backoff = RETRIES, grace_s: float = GRACE_S
+) -> T:
     """Call `attempt` until it returns, and return its result. The errors in `on` are the job's problem until then."""
     failures = 0
     while True:

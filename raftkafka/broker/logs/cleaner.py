@@ -13,7 +13,7 @@ from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
@@ -35,8 +35,6 @@ CHECKPOINT_INTERVAL_MS: Final = 5_000
 UNDECODABLE_AGAIN_S: Final = 86_400.0
 """Every compaction of a log meets the same undecodable batches, so they are logged only this often."""
 
-_T = TypeVar("_T")
-
 
 class LoopWorkers:
     """Implements `storage.cleanup.cleaning_reader.Workers` on the running event loop. Each step counts as progress."""
@@ -45,10 +43,10 @@ class LoopWorkers:
     def compiled(self) -> bool:
         return sifting.IS_COMPILED
 
-    def in_slices(self, work: Callable[[], _T], /) -> Awaitable[_T]:
+    def in_slices[T](self, work: Callable[[], T], /) -> Awaitable[T]:
         return run_step(work)
 
-    async def in_thread(self, work: Callable[[], _T], /) -> _T:
+    async def in_thread[T](self, work: Callable[[], T], /) -> T:
         result = await asyncio.get_running_loop().run_in_executor(None, work)
         runner.progressed()
         return result

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextvars import copy_context
 from functools import partial
-from typing import TypeVar
 
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.jobs.problems import ProblemKey, node_problems
@@ -17,22 +16,20 @@ from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.slices import PAUSE
 
-_T = TypeVar("_T")
 
-
-async def run_step(step: Callable[[], _T], /) -> _T:
+async def run_step[T](step: Callable[[], T], /) -> T:
     """Run one step of long work in slices. Its end counts as progress of the current job."""
     result = await in_slices(step)
     runner.progressed()
     return result
 
 
-async def run_long_step(step: Callable[[], _T], /) -> _T:
+async def run_long_step[T](step: Callable[[], T], /) -> T:
     """As `run_step`, for a step that may take minutes, such as the removal of a large log. Each yield point is progress."""
     return await in_slices(_with_progress, step)
 
 
-def _with_progress(step: Callable[[], _T]) -> _T:
+def _with_progress[T](step: Callable[[], T]) -> T:
     pause_if_due = PAUSE.get()
     assert pause_if_due is not None
 

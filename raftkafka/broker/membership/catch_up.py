@@ -64,7 +64,7 @@ class CatchUp:
             return await asyncio.shield(self._next_outcome())
         try:
             await consensus.confirm_leadership(consensus.node_id, timeout_s=ASK_MAX_S)
-        except (NotLeaderError, OutcomeUnknownError):
+        except NotLeaderError, OutcomeUnknownError:
             return False
         return await self._applies(consensus.commit_index)
 

@@ -14,7 +14,7 @@ from typing import Any, Final, Protocol, cast
 from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.envelope import EnvelopeResponse, Metering
 from raftkafka.model.context import MeteredClient, RequestContext
 from raftkafka.model.encoding import cbor
@@ -34,7 +34,7 @@ _shape_of: Final[Callable[[type], Shape[Any]]] = cache(Shape)
 class _Send(Protocol):
     """A way to send a request to the controller."""
 
-    def __call__(self, request: Request[ResponseT_co], /) -> Awaitable[ResponseT_co]: ...
+    def __call__[Reply: Response](self, request: Request[Reply], /) -> Awaitable[Reply]: ...
 
 
 def _check_forwardable(request: Request) -> None:
@@ -62,15 +62,15 @@ class ControllerChannel:
         self._controller = controller
         self._peers = peers
 
-    async def ask(
+    async def ask[Reply: Response](
         self,
-        request: Request[ResponseT_co],
+        request: Request[Reply],
         *,
         timeout_s: float,
         caller: RequestContext | None = None,
         metered: MeteredClient | None = None,
         purpose: str = "control",
-    ) -> ResponseT_co:
+    ) -> Reply:
         """Return the controller's response.
 
         `caller` is the connection that sent the request, or None for this node's own. A request from another node is
@@ -96,9 +96,9 @@ class ControllerChannel:
             return await self._checked_here(caller, request, partial(self._forward, caller, metered, send))
         return await self._forward(caller, metered, send, request)
 
-    async def _forward(
-        self, caller: RequestContext | None, metered: MeteredClient | None, send: _Send, request: Request[ResponseT_co]
-    ) -> ResponseT_co:
+    async def _forward[Reply: Response](
+        self, caller: RequestContext | None, metered: MeteredClient | None, send: _Send, request: Request[Reply]
+    ) -> Reply:
         if caller is None:
             return await send(request)
         send_permitted = partial(self._send_permitted, caller, metered, send)
@@ -114,9 +114,9 @@ class ControllerChannel:
             return await self._checked_here(caller, request, send_permitted)
         return await self._opened(request, envelope)
 
-    async def _send_permitted(
-        self, caller: RequestContext, metered: MeteredClient | None, send: _Send, request: Request[ResponseT_co]
-    ) -> ResponseT_co:
+    async def _send_permitted[Reply: Response](
+        self, caller: RequestContext, metered: MeteredClient | None, send: _Send, request: Request[Reply]
+    ) -> Reply:
         """Send a request whose rights the controller does not check. Only a quota needs the client's name."""
         if metered is None:
             return await send(request)
@@ -137,19 +137,21 @@ class ControllerChannel:
             envelope = replace(envelope, metering=metering, client_id=metered.client_id, skips_rights=skips_rights)
         return await send(envelope)
 
-    async def _opened(self, request: Request[ResponseT_co], envelope: EnvelopeResponse) -> ResponseT_co:
+    async def _opened[Reply: Response](self, request: Request[Reply], envelope: EnvelopeResponse) -> Reply:
         # The request's own codec decodes the response.
-        return cast(ResponseT_co, await in_slices(self.envelopes.enclosed_response, request, envelope))
+        return cast(Reply, await in_slices(self.envelopes.enclosed_response, request, envelope))
 
-    async def _checked_here(self, caller: RequestContext, request: Request[ResponseT_co], send: _Send) -> ResponseT_co:
-        outcome: ResponseT_co | Pending[ResponseT_co] = self._controller.check_here(
+    async def _checked_here[Reply: Response](
+        self, caller: RequestContext, request: Request[Reply], send: _Send
+    ) -> Reply:
+        outcome: Reply | Pending[Reply] = self._controller.check_here(
             caller, request, lambda left: Pending.of(send(left), is_pure=True)
         )
         return await outcome if isinstance(outcome, Pending) else outcome
 
-    async def _send(
-        self, leader: NodeId, request: Request[ResponseT_co], *, timeout_s: float, purpose: str
-    ) -> ResponseT_co:
+    async def _send[Reply: Response](
+        self, leader: NodeId, request: Request[Reply], *, timeout_s: float, purpose: str
+    ) -> Reply:
         try:
             return await self._peers.request(leader, request, timeout_s=timeout_s, purpose=purpose)
         except PeerUnavailableError as error:

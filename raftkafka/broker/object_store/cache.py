@@ -19,7 +19,7 @@ from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Hashable
 from dataclasses import field
 from functools import partial
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
@@ -40,7 +40,6 @@ DOWNLOADS_MIN: Final = 4
 DOWNLOADS_MAX: Final = 128
 """The limit of running downloads moves within these bounds. On a slow network, too many at once would all time out."""
 
-_T = TypeVar("_T")
 Load = Callable[[], Awaitable[tuple[Any, int]]]
 """A download. It returns the value and the bytes of memory that this takes."""
 Waiters = dict[Callable[[], object], None]
@@ -54,7 +53,7 @@ class NotLoadedError(Exception):
         self.waiters = waiters
 
 
-async def loaded(work: Callable[[], _T]) -> _T:
+async def loaded[T](work: Callable[[], T]) -> T:
     """Repeat `work` until it finds all that it needs in the caches."""
     while True:
         try:
@@ -154,9 +153,9 @@ class Cache:
             slot.depth = 1
         self._start_downloads()
 
-    def get(self, key: Hashable, load: Callable[[], Awaitable[tuple[_T, int]]]) -> _T:
+    def get[T](self, key: Hashable, load: Callable[[], Awaitable[tuple[T, int]]]) -> T:
         """Hold a small value of unknown size, and return it. Raises as `Slot.get`."""
-        value: _T = self.hold(key, 0, load).get()
+        value: T = self.hold(key, 0, load).get()
         return value
 
     def put(self, key: Hashable, value: Any, size: int) -> None:

@@ -12,7 +12,7 @@ from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.object_store.cache import SLOT_BYTES_MIN, Cache, Slot, loaded
@@ -34,8 +34,6 @@ ROW_BYTES: Final = 300
 """What one row of a manifest or an index takes in memory."""
 PUT_PAUSES_S: Final = (0.1, 0.5, 2.0)
 """The pauses before the retries of a write. One failed request would otherwise waste the upload of a whole segment."""
-
-_T = TypeVar("_T")
 
 
 class BlockKey(NamedTuple):
@@ -114,7 +112,7 @@ class Objects:
         await self.put(name, formats.encode_manifest(name, manifest))
         self.lists.put(name, manifest, SLOT_BYTES_MIN + ROW_BYTES * len(manifest.entries))
 
-    async def get(self, name: str, decode: Callable[[str, Content], _T], span: range | None = None) -> _T:
+    async def get[T](self, name: str, decode: Callable[[str, Content], T], span: range | None = None) -> T:
         """Download an object, or its bytes in `span`, without a cache or a rate limit.
 
         `decode` gets the name and the bytes. It may pause, and raises CorruptionError for damage.

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Mapping
-from typing import TypeVar
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.changes import Changes
@@ -15,7 +14,6 @@ from raftkafka.metadata.image import Image
 from raftkafka.model.ids import LeaderEpoch, TopicIdPartition
 from raftkafka.ports.peer import PeerUnavailableError
 
-_T = TypeVar("_T")
 Leaderships = Mapping[TopicIdPartition, LeaderEpoch]
 
 
@@ -25,7 +23,7 @@ class LeaderWatch:
         self._waits: dict[asyncio.Timeout, Leaderships] = {}
         store.subscribe(self._on_change)
 
-    async def during(self, leaderships: Leaderships, response: Awaitable[_T]) -> _T:
+    async def during[T](self, leaderships: Leaderships, response: Awaitable[T]) -> T:
         """Await the response while each partition has its leader epoch.
 
         Raises:

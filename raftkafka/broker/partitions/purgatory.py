@@ -7,7 +7,7 @@ waits (I18: the outcome of a produce that was appended is then unknown, and the 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import Offset
@@ -16,7 +16,6 @@ WAIT_MAX_S: Final = 60.0
 """Caps every request's wait, because the node may not notice that a client is gone."""
 
 
-_T = TypeVar("_T")
 _Wait = tuple[int, Callable[[Any, ErrorCode], None], Any]
 """The arguments of `CommitQueue.add`. A plain tuple, because every batch of a replicated topic needs one."""
 
@@ -35,7 +34,7 @@ class CommitQueue:
     def __len__(self) -> int:
         return len(self.waits)
 
-    def add(self, last_offset: int, on_done: Callable[[_T, ErrorCode], None], token: _T) -> None:
+    def add[T](self, last_offset: int, on_done: Callable[[T, ErrorCode], None], token: T) -> None:
         """Call `on_done(token, code)` when the high watermark has passed `last_offset`, or the wait has failed."""
         self.waits.append((last_offset, on_done, token))
 
@@ -53,7 +52,7 @@ class CommitQueue:
         for _, on_done, token in queue:
             on_done(token, code)
 
-    def discard(self, on_done: Callable[[_T, ErrorCode], None], token: _T) -> bool:
+    def discard[T](self, on_done: Callable[[T, ErrorCode], None], token: T) -> bool:
         """Remove a wait that has timed out. False if it has ended already."""
         for at, wait in enumerate(self.waits):
             if wait[2] == token and wait[1] == on_done:

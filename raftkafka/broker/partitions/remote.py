@@ -6,7 +6,7 @@ Every method that meets a failing store raises ApiError with KAFKA_STORAGE_ERROR
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from raftkafka.model.ids import LeaderEpoch, Offset
 from raftkafka.replica.epochs import EpochHistory
@@ -14,18 +14,17 @@ from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.read.lookup import Found
 from raftkafka.storage.read.planned_read import ReadResult
 
-_Partition_contra = TypeVar("_Partition_contra", contravariant=True)
-"""`Partition`, which imports this module."""
 
+class RemoteTier[Partition](Protocol):
+    """`Partition` is a parameter, because its module imports this one."""
 
-class RemoteTier(Protocol[_Partition_contra]):
     @property
     def fetch_wait_s(self) -> float:
         """How long a fetch waits for a download."""
         ...
 
     def read(
-        self, partition: _Partition_contra, offset: Offset, *, max_bytes: int, end: Offset, wake: Callable[[], None]
+        self, partition: Partition, offset: Offset, *, max_bytes: int, end: Offset, wake: Callable[[], None]
     ) -> ReadResult | None:
         """Read from an offset within the head, as `PlannedRead.read_cached`.
 
@@ -34,28 +33,26 @@ class RemoteTier(Protocol[_Partition_contra]):
         ...
 
     async def read_cold(
-        self, partition: _Partition_contra, offset: Offset, *, max_bytes: int, end: Offset, min_one: bool = True
+        self, partition: Partition, offset: Offset, *, max_bytes: int, end: Offset, min_one: bool = True
     ) -> ReadResult:
         """As `LogReads.read_cold`, from the tier that has the offset. It waits for the store."""
         ...
 
-    async def find(
-        self, partition: _Partition_contra, timestamp_ms: int, *, end: Offset, floor_ms: int = -1
-    ) -> Found | None:
+    async def find(self, partition: Partition, timestamp_ms: int, *, end: Offset, floor_ms: int = -1) -> Found | None:
         """The first record within the head and below `end` that reaches the timestamp. For MAX_TIMESTAMP, the first of
         those with the largest timestamp, if it reaches `floor_ms`. May also raise REQUEST_TIMED_OUT.
         """
         ...
 
-    def epochs(self, partition: _Partition_contra) -> EpochHistory | None:
+    def epochs(self, partition: Partition) -> EpochHistory | None:
         """The leader epochs within the head, if they are in memory."""
         ...
 
-    def producers_after(self, partition: _Partition_contra, offset: Offset) -> ProducerTable | None:
+    def producers_after(self, partition: Partition, offset: Offset) -> ProducerTable | None:
         """The producers at the end of a chunk, at or after `offset`. None until they are downloaded. It never raises."""
         ...
 
-    async def raise_start(self, partition: _Partition_contra, offset: Offset, epoch: LeaderEpoch | None = None) -> None:
+    async def raise_start(self, partition: Partition, offset: Offset, epoch: LeaderEpoch | None = None) -> None:
         """Delete the records below `offset` in both tiers, as the leader. That needs the controller, but not the store.
 
         Raises:

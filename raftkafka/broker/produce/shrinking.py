@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from raftkafka.broker.jobs import runner
 from raftkafka.model.errors import ErrorCode
@@ -18,10 +18,9 @@ class _Outcome(Protocol):
     def error_code(self) -> ErrorCode: ...
 
 
-_T = TypeVar("_T", bound=_Outcome)
-
-
-async def send_smaller(send: Callable[[bytearray], Awaitable[_T]], batch: bytearray, own_codec: int, refusal: _T) -> _T:
+async def send_smaller[T: _Outcome](
+    send: Callable[[bytearray], Awaitable[T]], batch: bytearray, own_codec: int, refusal: T
+) -> T:
     """Send smaller forms of an uncompressed batch while the topic refuses their size, and return the last outcome.
 
     `refusal` is the outcome of the batch itself, and `own_codec` is the codec that the writer of its record chose.

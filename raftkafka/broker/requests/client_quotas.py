@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.responses.pending import Outcome, mapped
@@ -25,9 +25,6 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.slices import with_own_time
 from raftkafka.model.users import spellings_of
 from raftkafka.ports.probe import Probe
-
-_Fetch = TypeVar("_Fetch", bound=Fetch | ShareFetch)
-_Fetched = TypeVar("_Fetched", bound=FetchResponse | ShareFetchResponse)
 
 CLIENTS_MAX: Final = 10_000
 """Maximum number of tracked rates; the least recently used is evicted. Clients choose their ids, so this needs a bound."""
@@ -168,7 +165,7 @@ class ClientQuotas:
 
     # Fetch and ShareFetch
 
-    def bounded(self, context: RequestContext, request: _Fetch) -> _Fetch:
+    def bounded[FetchT: Fetch | ShareFetch](self, context: RequestContext, request: FetchT) -> FetchT:
         """The request, limited to the bytes that the quota allows across all windows."""
         quota = self.limits(context).consume
         if quota is None:
@@ -176,7 +173,9 @@ class ClientQuotas:
         most = max(1, int(quota.rate * max(1, self._num - 1) * self._size_s))
         return request if request.max_bytes <= most else replace(request, max_bytes=most)
 
-    def on_fetched(self, context: RequestContext, response: _Fetched) -> _Fetched:
+    def on_fetched[Fetched: FetchResponse | ShareFetchResponse](
+        self, context: RequestContext, response: Fetched
+    ) -> Fetched:
         """Count the response's bytes, and return it with its throttle time, if any."""
         quota = self.limits(context).consume
         count = sum([len(each.records) for each in response.partitions])

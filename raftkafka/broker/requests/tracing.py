@@ -18,7 +18,7 @@ from raftkafka.broker.responses.error_codes import error_of
 from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.image import Image
-from raftkafka.model.api import Request, Response, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch
@@ -116,7 +116,7 @@ class TracedControllerQueue(ControllerQueue):
         super().__init__(consensus=consensus, store=store, probe=probe, timeout_s=timeout_s, now_ms=now_ms)
         self._tracer = tracer
 
-    async def submit(self, decide: Callable[[Image], Decision[ResponseT_co]]) -> ResponseT_co:
+    async def submit[Reply: Response](self, decide: Callable[[Image], Decision[Reply]]) -> Reply:
         span = self._tracer.begin("commit metadata", SpanKind.INTERNAL)
         try:
             response = await super().submit(decide)

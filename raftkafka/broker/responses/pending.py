@@ -9,20 +9,19 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Generator, Iterable
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api import Response
 from raftkafka.model.errors import ApiError
 
 _LOG: Final = logging.getLogger("raftkafka.broker")
-_R = TypeVar("_R")
 RESULTS_PER_TURN: Final = 1_024
 _Future: Final = asyncio.Future
 """Calls through `super()` take twice as long, and every acknowledged write makes three of them."""
 
 
-class Pending(asyncio.Future[_R]):
+class Pending[R](asyncio.Future[R]):
     """A response that is not ready yet. It belongs to one request.
 
     Its listeners run in the call that completes it. The callbacks of a plain future run one loop iteration later, which
@@ -35,20 +34,20 @@ class Pending(asyncio.Future[_R]):
     def __init__(self, *, on_cancel: Callable[[], object] | None = None) -> None:
         _Future.__init__(self)
         self._on_cancel = on_cancel
-        self._listeners: list[Callable[[Pending[_R]], object]] = []
-        self._changes: list[Callable[[_R], _R]] = []
-        self._changed: _R | None = None
+        self._listeners: list[Callable[[Pending[R]], object]] = []
+        self._changes: list[Callable[[R], R]] = []
+        self._changed: R | None = None
         self._on_refusal: Callable[[Any], object] | None = None
 
     @staticmethod
-    def of(work: Awaitable[_R], *, is_pure: bool = False) -> Pending[_R]:
+    def of(work: Awaitable[R], *, is_pure: bool = False) -> Pending[R]:
         """The result of a coroutine or future. Cancelling stops `work` only if it `is_pure`, that is, without effects."""
         future = asyncio.ensure_future(work)
-        pending: Pending[_R] = Pending(on_cancel=future.cancel if is_pure else None)
+        pending: Pending[R] = Pending(on_cancel=future.cancel if is_pure else None)
         future.add_done_callback(pending.follow)
         return pending
 
-    def map(self, change: Callable[[_R], _R], *, also_on_refusal: bool = False) -> Self:
+    def map(self, change: Callable[[R], R], *, also_on_refusal: bool = False) -> Self:
         """Replace the response by `change(response)`. This runs once, in the slices of the caller that takes the result.
 
         With `also_on_refusal`, `change` is called with an ApiError too, before that is raised. Only one change may ask for this.
@@ -58,14 +57,14 @@ class Pending(asyncio.Future[_R]):
             self._on_refusal = change
         return self
 
-    def listen(self, listener: Callable[[Pending[_R]], object]) -> None:
+    def listen(self, listener: Callable[[Pending[R]], object]) -> None:
         """Call `listener` when this is answered, fails or is cancelled. It must neither raise nor pause."""
         if self.done():
             listener(self)
         else:
             self._listeners.append(listener)
 
-    def result(self) -> _R:
+    def result(self) -> R:
         if self._changed is None:
             try:
                 response = _Future.result(self)
@@ -79,7 +78,7 @@ class Pending(asyncio.Future[_R]):
             self._changed = response
         return self._changed
 
-    def set_result(self, response: _R, /) -> None:
+    def set_result(self, response: R, /) -> None:
         if not self.cancelled():
             _Future.set_result(self, response)
             self._notify()
@@ -98,11 +97,11 @@ class Pending(asyncio.Future[_R]):
         self._notify()
         return True
 
-    def __await__(self) -> Generator[Any, None, _R]:
+    def __await__(self) -> Generator[Any, None, R]:
         yield from super().__await__()
         return self.result()
 
-    async def sliced_result(self) -> _R:
+    async def sliced_result(self) -> R:
         """As `await self`, but the changes of `map` run in slices. A task that awaits the response runs them in one step."""
         if not self._changes:
             return await self
@@ -118,7 +117,7 @@ class Pending(asyncio.Future[_R]):
             listener(self)
         self._listeners.clear()
 
-    def follow(self, done: asyncio.Future[_R]) -> None:
+    def follow(self, done: asyncio.Future[R]) -> None:
         """End in the same way as the finished future."""
         if done.cancelled():
             self.cancel()
@@ -141,9 +140,9 @@ def mapped(outcome: Outcome, change: Callable[[Any], Any]) -> Outcome:
     return None if outcome is None else change(outcome)
 
 
-async def results_of(outcomes: Iterable[_R | Awaitable[_R]]) -> list[_R]:
+async def results_of[R](outcomes: Iterable[R | Awaitable[R]]) -> list[R]:
     """Each outcome, or its result if it is awaitable. Awaiting a finished future does not let others run, so this does."""
-    results: list[_R] = []
+    results: list[R] = []
     for each in outcomes:
         results.append(await each if isinstance(each, Awaitable) else each)
         if not len(results) % RESULTS_PER_TURN:

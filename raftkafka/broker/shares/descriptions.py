@@ -157,7 +157,7 @@ class ShareDescriptions:
                         response = await self._peers.request(
                             leader, request, timeout_s=2 * TIMEOUT_S + 1, purpose=PURPOSE
                         )
-                except (PeerUnavailableError, ApiError):
+                except PeerUnavailableError, ApiError:
                     return
                 found.update({TopicIdPartition(each.topic_id, each.partition): each for each in response.partitions})
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Callable, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.metadata_store import MetadataStore
@@ -41,11 +41,10 @@ and its new records."""
 POLL_S: Final = 0.01
 """How often a fetch looks again at a partition that gives no notice: it has too few bytes, or no start offset yet."""
 
-_T = TypeVar("_T")
 _NONE: Final = ErrorCode.NONE
 
 
-def _for_each(items: Sequence[_T], act: Callable[[_T], object]) -> None:
+def _for_each[T](items: Sequence[T], act: Callable[[T], object]) -> None:
     """For callers that cannot pause. The first few items are done at once, and the others in the background."""
     for each in items[:FEW_ROWS]:
         act(each)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.jobs import background, runner
@@ -47,7 +47,6 @@ class Sender(Protocol):
     def close(self, error: ErrorCode) -> None: ...
 
 
-_T = TypeVar("_T")
 _Sent = list[tuple[Sender, share_state.ShareStateRow]]
 
 
@@ -124,7 +123,7 @@ class StateLink:
                 results = (await self._watch.during(shards, response)).results
             elif not self._groups.topic.exists:
                 results = (share_state.ShareStateResult(error_code=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION),) * len(sent)
-        except (PeerUnavailableError, ApiError):
+        except PeerUnavailableError, ApiError:
             pass
         if len(results) != len(sent):
             results = (_UNAVAILABLE,) * len(sent)
@@ -140,7 +139,7 @@ class StateLink:
             self._send_all(unsettled)
 
 
-def _alone(sender: Sender, step: Callable[[], _T]) -> _T | None:
+def _alone[T](sender: Sender, step: Callable[[], T]) -> T | None:
     """A share-partition whose step fails is closed, and the next fetch loads its stored state."""
     try:
         return step()

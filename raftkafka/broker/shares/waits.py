@@ -49,7 +49,7 @@ async def measure(shares: Iterable[SharePartition], clock: Clock, *, within_s: f
             return len(stale) - done
         try:
             await _measure(share, clock, deadline)
-        except (ApiError, TimeoutError):
+        except ApiError, TimeoutError:
             continue  # the log start or the leader has changed, or the object store holds the record back
         except (CorruptionError, StorageError) as error:
             share.partition.take_offline(error)

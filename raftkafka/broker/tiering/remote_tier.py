@@ -126,7 +126,7 @@ class ObjectStoreTier:
         directory = self._objects.directory(partition.topic_partition)
         try:
             return self._objects.manifest(directory, partition.head.manifest).epochs
-        except (NotLoadedError, StoreError):
+        except NotLoadedError, StoreError:
             return None
 
     def producers_after(self, partition: Partition, offset: Offset) -> ProducerTable | None:

@@ -11,7 +11,6 @@ import asyncio
 from collections.abc import AsyncIterator, Iterator, Sequence
 from functools import partial
 from operator import attrgetter, itemgetter
-from typing import TypeVar
 
 from raftkafka.broker.object_store.cache import loaded
 from raftkafka.broker.object_store.objects import BlockKey, Objects, key_of
@@ -20,8 +19,6 @@ from raftkafka.record.scanning import TIME_MAX
 from raftkafka.storage.read.lookup import Found
 from raftkafka.storage.tier import blocks
 from raftkafka.storage.tier.formats import Block, Entry
-
-_Row = TypeVar("_Row", Entry, Block)
 
 
 class TimeSearch:
@@ -90,7 +87,7 @@ class TimeSearch:
                 for block in self._promising(index.blocks):
                     yield key_of(self._directory, entry, block)
 
-    def _promising(self, rows: Sequence[_Row]) -> Iterator[_Row]:
+    def _promising[Row: (Entry, Block)](self, rows: Sequence[Row]) -> Iterator[Row]:
         """The rows that may have a result. Each is judged only when its turn comes, because a result excludes more rows."""
         if self._wants_newest:
             # The sort is stable, so the earlier of two rows with the same timestamp comes first.

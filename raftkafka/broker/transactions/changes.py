@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Any, Final, Protocol, TypeVar, cast
+from typing import Any, Final, Protocol, cast
 
 from raftkafka.broker.coordinators.log import Settle
 from raftkafka.broker.responses.pending import Pending
@@ -31,8 +31,6 @@ Judge = Callable[[Transaction | None, ProducerId | None], Decision]
 Decided = tuple[ErrorCode, Transaction | None]
 """The answer, and the transaction to which it belongs."""
 
-_A = TypeVar("_A")
-_B = TypeVar("_B")
 
 _NONE: Final = ErrorCode.NONE
 _BUSY: Final = ErrorCode.CONCURRENT_TRANSACTIONS
@@ -140,7 +138,7 @@ class Change:
         self.answer.set_result((_BUSY, None))
 
 
-def converted(answer: Pending[_A], convert: Callable[[_A], _B]) -> Pending[_B]:
+def converted[A, B](answer: Pending[A], convert: Callable[[A], B]) -> Pending[B]:
     """As `answer.map`, for a result of another type."""
     return cast("Pending[Any]", answer).map(convert)
 

@@ -254,7 +254,7 @@ class MarkerSender:
             else:
                 answer = await self._peers.request(leader, request, timeout_s=self._timeout_s, purpose=PURPOSE)
             codes = [each.error_codes for each in answer.markers]
-        except (TimeoutError, PeerUnavailableError, ApiError):
+        except TimeoutError, PeerUnavailableError, ApiError:
             pass
         async with self._waking:
             for at in range(0, len(waiting), WAKES_MAX):

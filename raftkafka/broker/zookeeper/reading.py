@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from raftkafka.broker.zookeeper.watches import Watch, WatchTable
 from raftkafka.metadata.image import Image
@@ -42,8 +42,6 @@ from raftkafka.model.zookeeper.requests import (
     SetWatches,
 )
 
-_W = TypeVar("_W")
-
 MULTI_READ_BYTES_MAX: Final = 4 << 20
 """Maximum size of a multiRead response. The clients' `jute.maxbuffer` allows no more."""
 READ_BYTES: Final = 16
@@ -53,13 +51,13 @@ Read = Exists | GetData | GetChildren | GetAcl | GetAllChildrenNumber | GetEphem
 
 
 @frozen
-class Reader(Generic[_W]):
+class Reader[W]:
     """Serves one request from `image`. `watcher` is the requesting connection, authenticated as `identities`."""
 
     image: Image
     quotas: QuotaStatistics
-    watches: WatchTable[_W]
-    watcher: _W
+    watches: WatchTable[W]
+    watcher: W
     identities: tuple[Identity, ...]
     session_id: int
     watches_max: int

@@ -9,13 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from enum import IntFlag
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper import paths
 from raftkafka.model.zookeeper.events import AddWatchMode, EventType, WatcherType
-
-_W = TypeVar("_W")
 
 
 class Watch(IntFlag):
@@ -50,12 +48,12 @@ _FIRED_BY: Final = {
 _RECURSIVE: Final = int(Watch.RECURSIVE)
 
 
-class WatchTable(Generic[_W]):
-    """`_W` is a connection: hashable by identity. A connection counts once per path, whatever it has set there."""
+class WatchTable[W]:
+    """`W` is a connection: hashable by identity. A connection counts once per path, whatever it has set there."""
 
     def __init__(self) -> None:
-        self._by_path: dict[str, dict[_W, int]] = {}
-        self._by_watcher: dict[_W, dict[str, None]] = {}
+        self._by_path: dict[str, dict[W, int]] = {}
+        self._by_watcher: dict[W, dict[str, None]] = {}
         self._recursive = 0
         self.count = 0
 
@@ -68,10 +66,10 @@ class WatchTable(Generic[_W]):
         """The number of watched paths."""
         return len(self._by_path)
 
-    def paths_of(self, watcher: _W) -> tuple[str, ...]:
+    def paths_of(self, watcher: W) -> tuple[str, ...]:
         return tuple(self._by_watcher.get(watcher, ()))
 
-    def add(self, watcher: _W, path: str, watch: Watch) -> None:
+    def add(self, watcher: W, path: str, watch: Watch) -> None:
         on_path = self._by_path.setdefault(path, {})
         had = on_path.get(watcher, 0)
         on_path[watcher] = had | int(watch)
@@ -81,27 +79,27 @@ class WatchTable(Generic[_W]):
         if watch & ~had & _RECURSIVE:
             self._recursive += 1
 
-    def add_mode(self, watcher: _W, path: str, mode: AddWatchMode) -> None:
+    def add_mode(self, watcher: W, path: str, mode: AddWatchMode) -> None:
         self.add(watcher, path, _OF_ADD[mode])
 
-    def has(self, watcher: _W, path: str, kind: WatcherType) -> bool:
+    def has(self, watcher: W, path: str, kind: WatcherType) -> bool:
         return bool(self._by_path.get(path, {}).get(watcher, 0) & _OF_TYPE[kind])
 
-    def remove(self, watcher: _W, path: str, kind: WatcherType) -> bool:
+    def remove(self, watcher: W, path: str, kind: WatcherType) -> bool:
         """False when there was none of that kind."""
         if not self.has(watcher, path, kind):
             return False
         self._drop(watcher, path, int(_OF_TYPE[kind]))
         return True
 
-    def forget(self, watcher: _W) -> None:
+    def forget(self, watcher: W) -> None:
         """Remove all watches of a closed connection. May pause."""
         for path in sliced(tuple(self._by_watcher.get(watcher, ()))):
             self._drop(watcher, path, int(_OF_TYPE[WatcherType.ANY]))
 
-    def fire(self, kind: EventType, path: str) -> list[_W]:
+    def fire(self, kind: EventType, path: str) -> list[W]:
         """The watchers to notify, each listed once. One-shot watches are removed."""
-        fired: dict[_W, None] = {}
+        fired: dict[W, None] = {}
         wanted = int(_FIRED_BY[kind])
         for watcher, had in tuple(self._by_path.get(path, {}).items()):
             # A recursive watch gets the children's own events instead of NODE_CHILDREN_CHANGED.
@@ -117,7 +115,7 @@ class WatchTable(Generic[_W]):
                         fired[watcher] = None
         return list(fired)
 
-    def _drop(self, watcher: _W, path: str, watch: int) -> None:
+    def _drop(self, watcher: W, path: str, watch: int) -> None:
         on_path = self._by_path[path]
         had = on_path[watcher]
         left = had & ~watch

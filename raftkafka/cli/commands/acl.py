@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
     from raftkafka.model.rights import AclBinding, AclFilter
 
-Command = TypeVar("Command", bound=Callable[..., Any])
 
 _OPERATIONS: Final = (
     "all",
@@ -38,7 +37,7 @@ _OPERATIONS: Final = (
 )
 
 
-def _resources(command: Command) -> Command:
+def _resources[Command: Callable[..., Any]](command: Command) -> Command:
     def repeatable(name: str, metavar: str, text: str) -> Callable[[Command], Command]:
         return click.option(name, metavar=metavar, multiple=True, help=f"{text} May be repeated.")
 
@@ -61,7 +60,7 @@ def acl() -> None:
     """Show and change access control lists (ACLs), the permissions of users."""
 
 
-def _adding(word: str) -> Callable[[Command], Command]:
+def _adding[Command: Callable[..., Any]](word: str) -> Callable[[Command], Command]:
     def options(command: Command) -> Command:
         for option in (
             click.argument(

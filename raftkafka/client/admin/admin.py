@@ -33,7 +33,7 @@ from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.router import Router
 from raftkafka.client.connection.security import SecurityOptions, client_security
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import (
     DescribeCluster,
     DescribeClusterResponse,
@@ -519,20 +519,18 @@ class Admin(
     def _timeout_ms(self) -> int:
         return int(self._timeout_s * 1000)
 
-    async def _read(
+    async def _read[Reply: Response](
         self,
-        request: Request[ResponseT_co],
-        error_of: Callable[[ResponseT_co], ErrorCode] = lambda _: ErrorCode.NONE,
+        request: Request[Reply],
+        error_of: Callable[[Reply], ErrorCode] = lambda _: ErrorCode.NONE,
         *,
         work_s: float = 0,
-    ) -> ResponseT_co:
+    ) -> Reply:
         """Retry until a node responds. The request must be idempotent. Serving it may take `work_s` beyond the timeout."""
         return await until_answered(
             self._router, request, error_of, timeout_s=self._timeout_s, may_repeat=True, work_s=work_s
         )
 
-    async def _change(
-        self, request: Request[ResponseT_co], error_of: Callable[[ResponseT_co], ErrorCode]
-    ) -> ResponseT_co:
+    async def _change[Reply: Response](self, request: Request[Reply], error_of: Callable[[Reply], ErrorCode]) -> Reply:
         """Send once; retry only on NOT_CONTROLLER, which guarantees that nothing changed."""
         return await until_answered(self._router, request, error_of, timeout_s=self._timeout_s, may_repeat=False)

@@ -11,7 +11,7 @@ from raftkafka.client.admin.share_groups import ShareOffset
 from raftkafka.client.connection.router import Router
 from raftkafka.client.portions import Portions
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.configs import AlterableConfig, DescribedConfig
 from raftkafka.model.api.groups import ListedGroup
@@ -26,7 +26,7 @@ class AdminCalls(Protocol):
     @property
     def _router(self) -> Router: ...
 
-    async def _read(self, request: Request[ResponseT_co], /) -> ResponseT_co: ...
+    async def _read[Reply: Response](self, request: Request[Reply], /) -> Reply: ...
 
     async def describe_topics(self, names: Iterable[str], /) -> Sequence[TopicMetadata]: ...
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from raftkafka.client.admin.refusals import check
 from raftkafka.client.connection.router import Router
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.configs import (
     AlterableConfig,
     AlterConfigsResource,
@@ -134,9 +134,9 @@ async def alter_on_broker(
     check_altered(answer)
 
 
-async def _ask_broker(
-    router: Router, resource: ConfigResource, request: Request[ResponseT_co], timeout_s: float
-) -> ResponseT_co:
+async def _ask_broker[Reply: Response](
+    router: Router, resource: ConfigResource, request: Request[Reply], timeout_s: float
+) -> Reply:
     node_id = resource.node_id
     assert node_id is not None
     # The broker list is unknown until the first metadata response.

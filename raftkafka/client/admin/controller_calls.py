@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Final, Protocol
 
 from raftkafka.client.admin.refusals import check
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ApiError, ErrorCode
 
 if TYPE_CHECKING:
@@ -22,9 +22,6 @@ class _Outcome(Protocol):
     def error_message(self) -> str | None: ...
 
 
-_Answer = TypeVar("_Answer", bound=_Outcome)
-"""A `Response` that is an `_Outcome`. A bound cannot say both, so its uses as a `Response` are marked for mypy."""
-
 _CONTROLLER_UNREACHED: Final = (ErrorCode.NOT_CONTROLLER, ErrorCode.REQUEST_TIMED_OUT)
 
 
@@ -34,21 +31,22 @@ class ControllerCalls(ABC):
     _router: Router
 
     @abstractmethod
-    async def _read(
+    async def _read[Reply: Response](
         self,
-        request: Request[ResponseT_co],
-        error_of: Callable[[ResponseT_co], ErrorCode] = ...,
+        request: Request[Reply],
+        error_of: Callable[[Reply], ErrorCode] = ...,
         *,
         work_s: float = ...,
-    ) -> ResponseT_co: ...
+    ) -> Reply: ...
 
-    async def _ask_controller(
+    # `Answer` is also a `Response`. A bound cannot say both, so its uses as a `Response` are marked for mypy.
+    async def _ask_controller[Answer: _Outcome](
         self,
-        request: Request[_Answer],  # type: ignore[type-var]
+        request: Request[Answer],  # type: ignore[type-var]
         *,
         right: str = "",
         work_s: float = 0,
-    ) -> _Answer:
+    ) -> Answer:
         """`right` is the operation on the cluster that a refusal names, and `work_s` the time that the controller may need.
         Raises ApiError.
         """

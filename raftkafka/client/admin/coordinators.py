@@ -17,7 +17,7 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.consumer.group.coordinator import Coordinator
 from raftkafka.client.offsets import list_offsets
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.member_software import DescribeMemberSoftware
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -41,12 +41,12 @@ class CoordinatorCalls:
             request_timeout_s=self._timeout_s,
         )
 
-    async def _ask(
+    async def _ask[Reply: Response](
         self,
         coordinator: Coordinator,
-        request: Request[ResponseT_co],
-        code_of: Callable[[ResponseT_co], ErrorCode],
-    ) -> ResponseT_co:
+        request: Request[Reply],
+        code_of: Callable[[Reply], ErrorCode],
+    ) -> Reply:
         return await coordinator.ask_until(request, code_of, timeout_s=self._timeout_s)
 
     async def _software(self, coordinator: Coordinator, group_id: GroupId) -> dict[str, str]:

@@ -10,7 +10,7 @@ import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from random import Random
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.client.connection.router import METADATA_TIMEOUT_S, Router
 from raftkafka.client.consumer.group.coordinator import LATER
@@ -25,22 +25,19 @@ from raftkafka.model.ids import NodeId
 _BACKOFF: Final = Backoff(first_s=0.05, max_s=1.0)
 
 
-_Response = TypeVar("_Response", ListGroupsResponse, ListTransactionsResponse)
-_T = TypeVar("_T")
-
 OnOffline = Callable[[ApiError], object]
 """Is told that a list lacks the entries of a coordinator's partition without a leader."""
 
 
-async def ask_every_broker(
+async def ask_every_broker[Response: (ListGroupsResponse, ListTransactionsResponse)](
     router: Router,
-    request: Request[_Response],
+    request: Request[Response],
     *,
     what: str,
     random: Random,
     timeout_s: float,
     on_offline: OnOffline | None = None,
-) -> dict[NodeId, _Response]:
+) -> dict[NodeId, Response]:
     """The answers by broker. With `on_offline`, they may lack the `what` whose coordinator's partition has no leader.
 
     Raises:
@@ -50,7 +47,7 @@ async def ask_every_broker(
     awaited: dict[NodeId, RaftKafkaError | None] = {}
     named: set[NodeId] = set()
 
-    async def ask_once(node: NodeId) -> _Response:
+    async def ask_once(node: NodeId) -> Response:
         channel = await router.channel(node)
         known = await channel.request(Metadata(topics=()), timeout_s=METADATA_TIMEOUT_S)
         response = await channel.request(request, timeout_s=timeout_s)
@@ -59,7 +56,7 @@ async def ask_every_broker(
         named.update(each.node_id for each in known.brokers)
         return response
 
-    async def ask(node: NodeId) -> _Response | None:
+    async def ask(node: NodeId) -> Response | None:
         awaited[node], failures = None, 0
         response = None
         while response is None and node in router.view.brokers:
@@ -107,7 +104,7 @@ def _offline(what: str) -> ApiError:
     return ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, text)
 
 
-async def whole_or_known(listing: Callable[[OnOffline | None], Awaitable[_T]]) -> tuple[_T, ApiError | None]:
+async def whole_or_known[T](listing: Callable[[OnOffline | None], Awaitable[T]]) -> tuple[T, ApiError | None]:
     """Wait for a whole list. If a partition stays without a leader, return the rest with the error that says so."""
     try:
         return await listing(None), None

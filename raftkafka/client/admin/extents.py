@@ -5,15 +5,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import asdict
-from typing import Any, TypeVar
+from typing import Any
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.errors import ApiError
-
-_T = TypeVar("_T")
 
 Failed = Callable[[Exception], None]
 """Receives the ApiError or TimeoutError of each request whose figures are missing."""
@@ -67,12 +65,12 @@ async def ask_tiers(
     return next(iter(await _answered([asked], (), wait_s, failed)), DescribeTiersResponse())
 
 
-async def _answered(
-    calls: Iterable[Awaitable[_T]], topics: Sequence[TopicMetadata], wait_s: float, failed: Failed = _ignore
-) -> list[_T]:
+async def _answered[T](
+    calls: Iterable[Awaitable[T]], topics: Sequence[TopicMetadata], wait_s: float, failed: Failed = _ignore
+) -> list[T]:
     wait_s += sum(len(each.partitions) for each in topics) / 500  # thousands of partitions take a busy broker seconds
 
-    async def answer(call: Awaitable[_T]) -> _T | None:
+    async def answer(call: Awaitable[T]) -> T | None:
         try:
             return await asyncio.wait_for(call, wait_s)
         except (TimeoutError, ApiError) as error:

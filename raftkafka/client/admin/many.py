@@ -8,17 +8,15 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Final, TypeVar
+from typing import Final
 
 AT_ONCE: Final = 32
 
-_T = TypeVar("_T")
 
-
-async def ask_each(ask: Callable[[str], Awaitable[_T]], names: Iterable[str]) -> list[_T]:
+async def ask_each[T](ask: Callable[[str], Awaitable[T]], names: Iterable[str]) -> list[T]:
     """The answers in the order of `names`. The first error is raised, and no further question is asked."""
     left = deque(enumerate(names))
-    answers: dict[int, _T] = {}
+    answers: dict[int, T] = {}
 
     async def work() -> None:
         try:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 
 from raftkafka.client.admin.controller_calls import ControllerCalls
 from raftkafka.client.admin.refusals import check
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import DescribeQuorum, DescribeQuorumResponse
 from raftkafka.model.api.quorum import NO_DIRECTORY
 from raftkafka.model.errors import ErrorCode
@@ -22,9 +22,9 @@ class QuorumAdministration(ControllerCalls):
     def _timeout_ms(self) -> int: ...
 
     @abstractmethod
-    async def _change(
-        self, request: Request[ResponseT_co], error_of: Callable[[ResponseT_co], ErrorCode]
-    ) -> ResponseT_co: ...
+    async def _change[Reply: Response](
+        self, request: Request[Reply], error_of: Callable[[Reply], ErrorCode]
+    ) -> Reply: ...
 
     async def describe_quorum(self) -> DescribeQuorumResponse:
         """Return the Raft leader's view of the voters.

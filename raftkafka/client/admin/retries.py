@@ -12,21 +12,21 @@ from typing import Final
 
 from raftkafka.client.connection.router import Router
 from raftkafka.client.types import NotReachableError
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 
 _RETRY_S: Final = 0.05
 
 
-async def until_answered(
+async def until_answered[Reply: Response](
     router: Router,
-    request: Request[ResponseT_co],
-    error_of: Callable[[ResponseT_co], ErrorCode],
+    request: Request[Reply],
+    error_of: Callable[[Reply], ErrorCode],
     *,
     timeout_s: float,
     may_repeat: bool,
     work_s: float = 0,
-) -> ResponseT_co:
+) -> Reply:
     """Return the response. Raises ApiError.
 
     Args:

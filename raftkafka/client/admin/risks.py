@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from raftkafka.client.types import TopicPartition
 from raftkafka.metadata.risks import ClusterFacts, PartitionFacts, TopicFacts, assess
@@ -32,7 +32,6 @@ from raftkafka.model.risks import Assessment
 
 MIN_INSYNC: Final = "min.insync.replicas"
 _WAIT_S: Final = 5.0
-_T = TypeVar("_T")
 
 
 @frozen
@@ -177,9 +176,9 @@ async def survey(
     )
 
 
-async def _if_told(asked: Awaitable[_T] | None) -> _T | None:
+async def _if_told[T](asked: Awaitable[T] | None) -> T | None:
     """One silent node must not hide the state of the others."""
     try:
         return None if asked is None else await asyncio.wait_for(asked, _WAIT_S)
-    except (ApiError, TimeoutError):
+    except ApiError, TimeoutError:
         return None

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from raftkafka.client.admin.refusals import check
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ErrorCode
 
 if TYPE_CHECKING:
@@ -23,14 +23,14 @@ class SecurityAdministration(ABC):
     def _timeout_ms(self) -> int: ...
 
     @abstractmethod
-    async def _read(
-        self, request: Request[ResponseT_co], error_of: Callable[[ResponseT_co], ErrorCode] = ...
-    ) -> ResponseT_co: ...
+    async def _read[Reply: Response](
+        self, request: Request[Reply], error_of: Callable[[Reply], ErrorCode] = ...
+    ) -> Reply: ...
 
     @abstractmethod
-    async def _change(
-        self, request: Request[ResponseT_co], error_of: Callable[[ResponseT_co], ErrorCode]
-    ) -> ResponseT_co: ...
+    async def _change[Reply: Response](
+        self, request: Request[Reply], error_of: Callable[[Reply], ErrorCode]
+    ) -> Reply: ...
 
     # Access control lists
 

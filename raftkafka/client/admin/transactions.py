@@ -22,7 +22,7 @@ from raftkafka.client.admin.transaction_types import (
 from raftkafka.client.connection.router import Router
 from raftkafka.client.offsets import ROWS_MAX, Row, ask_leaders
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.api import Request, ResponseT_co, producers, transactions
+from raftkafka.model.api import Request, Response, producers, transactions
 from raftkafka.model.api.groups import KEY_TYPE_TRANSACTION, FindCoordinator
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
@@ -186,9 +186,9 @@ class Transactions:
 
     # Coordinators
 
-    async def _ask_coordinator(
-        self, transactional_id: str, request: Request[ResponseT_co], code_of: Callable[[ResponseT_co], ErrorCode]
-    ) -> tuple[NodeId, ResponseT_co]:
+    async def _ask_coordinator[Reply: Response](
+        self, transactional_id: str, request: Request[Reply], code_of: Callable[[Reply], ErrorCode]
+    ) -> tuple[NodeId, Reply]:
         """Retry until the coordinator responds. Each attempt looks it up again, because it may have moved.
 
         Raises:

@@ -124,7 +124,7 @@ class WaitingLetters:
         (configs,) = (await self._admin.describe_configs([ConfigResource(ResourceType.GROUP, self.group_id)])).values()
         return next((each.value for each in configs if each.name == TOPIC_CONFIG), None) or ""
 
-    async def pages(self, limit: int | None) -> AsyncGenerator[Page, None]:
+    async def pages(self, limit: int | None) -> AsyncGenerator[Page]:
         """Reads at most `limit` records, of whichever group. Raises ApiError."""
         left = (1 << 63) if limit is None else limit
         for place, end in self.ends.items():

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from raftkafka.client.connection.router import Router
 
@@ -18,10 +18,8 @@ OVERDUE_AFTER_S: Final = 1.0
 LOOK_AGAIN_S: Final = 0.3
 """The interval between checks while a response is overdue."""
 
-_Asked = TypeVar("_Asked")
 
-
-class AwaitedAnswers(Generic[_Asked]):
+class AwaitedAnswers[Asked]:
     """Tracks pending requests and keeps refreshing metadata while one is overdue.
 
     Calls `abandon` for a request once `moved` reports that one of its partitions has a new leader.
@@ -31,26 +29,26 @@ class AwaitedAnswers(Generic[_Asked]):
         self,
         *,
         router: Router,
-        moved: Callable[[_Asked], bool],
-        abandon: Callable[[_Asked], None],
+        moved: Callable[[Asked], bool],
+        abandon: Callable[[Asked], None],
         overdue_after_s: float,
     ) -> None:
         self._router = router
         self._moved = moved
         self._abandon = abandon
         self._overdue_after_s = overdue_after_s
-        self._due: dict[_Asked, float] = {}
+        self._due: dict[Asked, float] = {}
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
         router.on_update.append(self._look)
 
-    def add(self, asked: _Asked, *, due_s: float = 0.0) -> None:
+    def add(self, asked: Asked, *, due_s: float = 0.0) -> None:
         """An answer is due `due_s` seconds from now."""
         self._due[asked] = self._loop.time() + due_s + self._overdue_after_s
         if self._timer is None:
             self._timer = self._loop.call_later(self._overdue_after_s, self._watch)
 
-    def discard(self, asked: _Asked) -> None:
+    def discard(self, asked: Asked) -> None:
         """Stop tracking a request that has completed or failed."""
         self._due.pop(asked, None)
 
@@ -67,7 +65,7 @@ class AwaitedAnswers(Generic[_Asked]):
                 self._router.request_update()
             self._timer = self._loop.call_later(LOOK_AGAIN_S if overdue else self._overdue_after_s, self._watch)
 
-    def _overdue(self) -> list[_Asked]:
+    def _overdue(self) -> list[Asked]:
         now = self._loop.time()
         return [asked for asked, due in self._due.items() if due <= now]
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, cast
 from raftkafka.client.connection.address import Address
 from raftkafka.client.connection.connection import ConnectionClosedError, ConnectionFailedError
 from raftkafka.client.connection.security import OPEN, ClientSecurity
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.wire.session import PREFACE, ClientSession
@@ -39,7 +39,7 @@ class BlockingConnection:
                 self._socket.sendall(PREFACE)
                 if security.login is not None:
                     self._log_in(security.login)
-            except (OSError, RaftKafkaError):
+            except OSError, RaftKafkaError:
                 self._socket.close()
                 raise
         except (OSError, RaftKafkaError) as error:
@@ -55,7 +55,7 @@ class BlockingConnection:
         while message is not None:
             message = next_message(exchange, self.request(SaslAuthenticate(auth_bytes=message)))
 
-    def request(self, request: Request[ResponseT_co]) -> ResponseT_co:
+    def request[Reply: Response](self, request: Request[Reply]) -> Reply:
         """Send a request and wait for its response.
 
         Raises:
@@ -79,7 +79,7 @@ class BlockingConnection:
         response = answers[0].response
         if isinstance(response, Exception):
             raise response
-        return cast(ResponseT_co, response)  # The request's own codec has decoded it.
+        return cast(Reply, response)  # The request's own codec has decoded it.
 
     def close(self) -> None:
         self._socket.close()

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from raftkafka.client.connection.names import connect
 from raftkafka.client.connection.refused_certificates import refused_certificate
 from raftkafka.client.types import AuthenticationFailedError, NoTokenError
-from raftkafka.model.api import Request, Response, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.sasl import (
     CLUSTER_SECRET,
     SaslAuthenticate,
@@ -270,13 +270,13 @@ class Connection(asyncio.BufferedProtocol):
             raise ApiError(answer.error_code, answer.error_message or "authentication failed")
         return answer.auth_bytes
 
-    def request(self, request: Request[ResponseT_co], *, timeout_s: float = 30) -> asyncio.Future[ResponseT_co]:
+    def request[Reply: Response](self, request: Request[Reply], *, timeout_s: float = 30) -> asyncio.Future[Reply]:
         """Send without blocking and return a future of the response. Responses arrive in request order.
 
         The request's buffers are not copied: do not modify them until the response arrives. The future fails with
         ApiError (the broker returned an error), RequestTimedOutError or ConnectionClosedError.
         """
-        future: asyncio.Future[ResponseT_co] = self._loop.create_future()
+        future: asyncio.Future[Reply] = self._loop.create_future()
         if self.closed:
             future.set_exception(ConnectionClosedError(self.close_reason))
         else:

@@ -16,7 +16,7 @@ from typing import Final
 
 from raftkafka.client.connection.router import Router
 from raftkafka.client.types import NotReachableError
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.groups import KEY_TYPE_TRANSACTION, FindCoordinator
 from raftkafka.model.api.groups import Coordinator as TopicPartitionTuple
 from raftkafka.model.backoff import Backoff
@@ -70,14 +70,14 @@ class KeyCoordinator:
         if self.node == node:
             self.node = None
 
-    async def ask(
+    async def ask[Reply: Response](
         self,
-        request: Request[ResponseT_co],
-        code_of: Callable[[ResponseT_co], ErrorCode],
+        request: Request[Reply],
+        code_of: Callable[[Reply], ErrorCode],
         *,
         purpose: str = PURPOSE,
         timeout_s: float | None = None,
-    ) -> ResponseT_co:
+    ) -> Reply:
         """One try.
 
         Raises:
@@ -111,15 +111,15 @@ class KeyCoordinator:
             self.forget(node)
         return response
 
-    async def ask_until(
+    async def ask_until[Reply: Response](
         self,
-        request: Request[ResponseT_co],
-        code_of: Callable[[ResponseT_co], ErrorCode],
+        request: Request[Reply],
+        code_of: Callable[[Reply], ErrorCode],
         *,
         timeout_s: float,
         later: Collection[ErrorCode] = LATER,
         on_retry: Callable[[RaftKafkaError], None] | None = None,
-    ) -> ResponseT_co:
+    ) -> Reply:
         """Retry until the coordinator responds. The request must be idempotent.
 
         `code_of` must return a code from `later` if any part of the response has one. `on_retry` receives the reason

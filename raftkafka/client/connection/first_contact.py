@@ -87,7 +87,7 @@ class FirstContact:
                     _, correlation_id = _ANSWER.unpack(await reader.readexactly(_ANSWER.size))
                 finally:
                     transport.abort()
-        except (OSError, asyncio.IncompleteReadError):
+        except OSError, asyncio.IncompleteReadError:
             return False
         return bool(correlation_id == _CORRELATION_ID)
 

@@ -61,7 +61,7 @@ def token_in(answer: bytes, now: float) -> IssuedToken | None:
     try:
         fields = json.loads(answer)
         text = fields["access_token"]
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         return None
     if not isinstance(text, str) or not text or not text.isprintable():
         return None

@@ -28,7 +28,7 @@ _TOKEN_WAIT: Final = 0.8
 """The share of its timeout that a login waits for an issuer. The error then names the issuer, and not the broker."""
 _NONCE_BYTES: Final = 18
 
-Exchange = Generator[bytes, bytes, None]
+Exchange = Generator[bytes, bytes]
 """Yields the client's messages and receives the broker's replies."""
 
 

@@ -17,9 +17,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import Future
 from ssl import SSLContext, SSLError
-from typing import Final, TypeVar
-
-P = TypeVar("P", bound=asyncio.BaseProtocol)
+from typing import Final
 
 LOOKUP_TIMEOUT_S: Final = 15.0
 """A resolver repeats a lost query after 5 s."""
@@ -89,7 +87,7 @@ class _Name:
 _NAMES: Final[dict[str, _Name]] = {}
 
 
-async def connect(
+async def connect[P: asyncio.BaseProtocol](
     factory: Callable[[], P], host: str, port: int, *, tls: SSLContext | None = None, in_a_hurry: bool = False
 ) -> tuple[asyncio.Transport, P]:
     """Like `loop.create_connection`. A caller that is `in_a_hurry` uses the previous addresses while a slow lookup is
@@ -106,7 +104,7 @@ async def connect(
     for address in await name.addresses(in_a_hurry=in_a_hurry):
         try:
             return await loop.create_connection(factory, address, port, ssl=tls, server_hostname=host if tls else None)
-        except (SSLError, ConnectionResetError):
+        except SSLError, ConnectionResetError:
             raise  # the host has answered
         except OSError as error:
             failures.append(error)

@@ -59,7 +59,7 @@ def _library() -> Any:
         library.d2i_X509.restype = ctypes.c_void_p
         _ = library.SSL_CTX_set_ciphersuites, library.SSL_CTX_add_client_CA, library.X509_free
         _ = library.SSL_CTX_get_num_tickets
-    except (ImportError, OSError, AttributeError):
+    except ImportError, OSError, AttributeError:
         return None
     return library if library.OpenSSL_version(0).decode() == ssl.OPENSSL_VERSION and _finds_context(library) else None
 

@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Sequence
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from raftkafka.client.connection.address import Address, parse_bootstrap
 from raftkafka.client.connection.connection import ConnectionFailedError
 from raftkafka.client.connection.unreachable import UnreachableBrokers, named
 from raftkafka.client.types import AuthenticationFailedError, NoTokenError, NotReachableError, UnusableBrokerError
-from raftkafka.model.api import Request, Response, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import RaftKafkaError
 
 __all__ = ["Address", "Channel", "ChannelPool", "Connect", "parse_bootstrap"]
 
-_T = TypeVar("_T")
 
 PERMANENT: Final = (AuthenticationFailedError, UnusableBrokerError)
 """The failures of a connection attempt that retrying does not mend."""
@@ -30,7 +29,7 @@ class Channel(Protocol):
     closed: bool
     on_close: list[Callable[[Any], None]]
 
-    def request(self, request: Request[ResponseT_co], *, timeout_s: float = 30) -> asyncio.Future[ResponseT_co]: ...
+    def request[Reply: Response](self, request: Request[Reply], *, timeout_s: float = 30) -> asyncio.Future[Reply]: ...
 
     def ask(
         self, request: Request, *, timeout_s: float, on_answer: Callable[[Response | RaftKafkaError], None]
@@ -124,13 +123,13 @@ class ChannelPool:
         channels, self._channels = list(self._channels.values()), {}
         await asyncio.gather(*(channel.close() for channel in channels), return_exceptions=True)
 
-    async def first(
+    async def first[T](
         self,
         addresses: Sequence[Address],
-        attempt: Callable[[Address], Coroutine[None, None, _T]],
+        attempt: Callable[[Address], Coroutine[None, None, T]],
         *,
         connected_first: bool = True,
-    ) -> _T:
+    ) -> T:
         """Start staggered attempts and return the first success.
 
         By default, connected addresses are tried first. Addresses that lost the previous race are tried last.
@@ -141,7 +140,7 @@ class ChannelPool:
         """
         live = {address for (address, _), channel in self._channels.items() if connected_first and not channel.closed}
         waiting = sorted(addresses, key=lambda address: (address in self._slow, address not in live))
-        running: dict[asyncio.Task[_T], Address] = {}
+        running: dict[asyncio.Task[T], Address] = {}
         failures: list[str] = []
         refusal: RaftKafkaError | None = None
         no_token: NoTokenError | None = None

@@ -21,7 +21,7 @@ from raftkafka.client.connection.missing_partitions import MissingPartitions
 from raftkafka.client.connection.pool import PERMANENT, Channel, ChannelPool, Connect
 from raftkafka.client.connection.unreadable import UnreadableTopics
 from raftkafka.client.types import NoTokenError, NotReachableError, UnusableBrokerError
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata, MetadataResponse
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
@@ -220,7 +220,7 @@ class Router:
             raise NotReachableError(f"broker {node_id} is not known")
         return await self._pool.get(address, purpose)
 
-    async def ask_any(self, request: Request[ResponseT_co], *, timeout_s: float) -> ResponseT_co:
+    async def ask_any[Reply: Response](self, request: Request[Reply], *, timeout_s: float) -> Reply:
         """Send to one responsive node, preferring connected ones. The request is sent at most once.
 
         Raises:

@@ -12,9 +12,7 @@ from asyncio import Task, current_task
 from collections.abc import Callable, Coroutine
 from functools import partial, wraps
 from threading import Thread, current_thread
-from typing import Any, NamedTuple, Protocol, TypeVar, cast
-
-_Method = TypeVar("_Method", bound=Callable[..., Coroutine[Any, Any, Any]])
+from typing import Any, NamedTuple, Protocol, cast
 
 
 class CallSite(NamedTuple):
@@ -42,32 +40,23 @@ class _Called(Protocol):
     def _watch_caller(self) -> None: ...
 
 
-def notes_call_site(method: _Method) -> _Method:
+def notes_call_site[Method: Callable[..., Coroutine[Any, Any, Any]]](method: Method) -> Method:
     """For a coroutine method, which must take `self._call_site` before it first waits."""
 
     def call(self: _Called, /, *arguments: Any, **options: Any) -> Coroutine[Any, Any, Any]:
         return _called_from(CallSite.here(), self, partial(method, self, *arguments, **options))
 
-    return cast(_Method, wraps(method)(as_coroutine_function(call)))
+    return cast(Method, wraps(method)(inspect.markcoroutinefunction(call)))  # frameworks and mocks ask
 
 
-def notes_reader(method: _Method) -> _Method:
+def notes_reader[Method: Callable[..., Coroutine[Any, Any, Any]]](method: Method) -> Method:
     """Like `notes_call_site`, for a method that returns records. What the caller sends are their outputs."""
 
     def call(self: _Called, /, *arguments: Any, **options: Any) -> Coroutine[Any, Any, Any]:
         self._watch_caller()
         return _called_from(CallSite.here(), self, partial(method, self, *arguments, **options))
 
-    return cast(_Method, wraps(method)(as_coroutine_function(call)))
-
-
-def as_coroutine_function(call: _Method) -> _Method:
-    """Mark a plain function that returns a coroutine, because frameworks and mocks ask whether to await the result."""
-    if sys.version_info >= (3, 12):
-        inspect.markcoroutinefunction(call)
-    else:
-        call.__code__ = call.__code__.replace(co_flags=call.__code__.co_flags | inspect.CO_COROUTINE)
-    return call
+    return cast(Method, wraps(method)(inspect.markcoroutinefunction(call)))  # frameworks and mocks ask
 
 
 async def _called_from(site: CallSite, called: _Called, work: Callable[[], Coroutine[Any, Any, Any]]) -> Any:

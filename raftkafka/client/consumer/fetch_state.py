@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from raftkafka.client.consumer.fetched import Buffered
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, TimestampMs
-
-_Taken = TypeVar("_Taken")
 
 
 class PartitionFetch:
@@ -169,7 +166,7 @@ class PartitionFetch:
             self.rewound_from = max(self.rewound_from, self.buffered.position)
             self.seek(offset)
 
-    def take(self, take: Callable[[], _Taken]) -> _Taken | None:
+    def take[Taken](self, take: Callable[[], Taken]) -> Taken | None:
         """Call a method of `buffered`. If decoding fails, set `error`; the read after it fetches again.
 
         Raising here would drop the records that the same read has taken from other partitions.

@@ -135,7 +135,7 @@ class Buffered:
         cast(Any, run).__setstate__(self._decoded_at)
         self._run = run
         # The counter comes first, so that `map` stops before it consumes an extra record.
-        return map(new_record, map(add, repeat(self.topic_partition, left), run))
+        return map(new_record, map(add, repeat(self.topic_partition, left), run, strict=False))
 
     def end_run(self) -> None:
         """Exhaust the current `run` and count the records it yielded as read."""
@@ -163,7 +163,7 @@ class Buffered:
             if self._decoded_at == len(self._decoded):
                 try:
                     self._decode_next()
-                except (CorruptionError, ApiError):
+                except CorruptionError, ApiError:
                     if taken:
                         break
                     raise
@@ -202,7 +202,7 @@ class Buffered:
                 continue
             try:
                 batch = decode_values(chunk.records, at, check_crc=False)
-            except (CorruptionError, ApiError):
+            except CorruptionError, ApiError:
                 if values:
                     break
                 raise

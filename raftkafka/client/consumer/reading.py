@@ -7,6 +7,7 @@ and the group has no pending work.
 from __future__ import annotations
 
 import asyncio
+import inspect
 from asyncio.tasks import current_task, sleep
 from collections.abc import AsyncIterator, Callable, Coroutine
 from concurrent.futures import Future
@@ -15,9 +16,9 @@ from contextvars import ContextVar
 from functools import partial
 from itertools import repeat
 from operator import add, index
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
-from raftkafka.client.consumer.call_site import CallSite, as_coroutine_function, notes_reader
+from raftkafka.client.consumer.call_site import CallSite, notes_reader
 from raftkafka.client.consumer.current import Current, LastPoll, OpenBatch
 from raftkafka.client.consumer.fetch_state import PartitionFetch
 from raftkafka.client.consumer.fetched import new_record
@@ -42,7 +43,6 @@ if TYPE_CHECKING:
 
 _NOTHING_TO_READ_S: Final = 1.0
 """How long a read waits for another task to subscribe or assign partitions."""
-_Taken = TypeVar("_Taken")
 
 
 class Reading(Positions):
@@ -292,7 +292,7 @@ class Reading(Positions):
         self._watch_caller()
         return Iteration(self, self._group, self._loop.time)
 
-    @as_coroutine_function
+    @inspect.markcoroutinefunction
     def __anext__(self) -> Coroutine[Any, Any, ConsumerRecord]:
         """Read on: the previous record is done, even if a loop has left it undone. Waits and raises like a loop."""
         iteration = self._current
@@ -350,7 +350,7 @@ class Reading(Positions):
             self._fetcher.wake()
         return None if record is None else new_record(state.topic_partition + record)
 
-    async def _poll(self, take: Callable[[], _Taken], timeout_ms: int) -> _Taken:
+    async def _poll[Taken](self, take: Callable[[], Taken], timeout_ms: int) -> Taken:
         site = self._take_call_site()
         self._check_readable()
         poll = LastPoll(site, self._outputs, commits=self._group is not None)
@@ -361,7 +361,7 @@ class Reading(Positions):
             poll.hand_out()
         return taken
 
-    async def _take_within(self, take: Callable[[], _Taken], timeout_ms: int) -> _Taken:
+    async def _take_within[Taken](self, take: Callable[[], Taken], timeout_ms: int) -> Taken:
         deadline = self._loop.time() + timeout_ms / 1000
         if self._loop.time() >= self._slices.ends_at:
             await self._slices.rest()
@@ -431,7 +431,7 @@ class Reading(Positions):
         """While another task stops the consumer, a read must not move the positions that are being committed."""
         return [] if self._is_stopping else self._fetcher.readable()
 
-    def _read(self, state: PartitionFetch, take: Callable[[], _Taken]) -> _Taken | None:
+    def _read[Taken](self, state: PartitionFetch, take: Callable[[], Taken]) -> Taken | None:
         assert self._current is not None
         self._current.add(state)
         return state.take(take)

@@ -24,7 +24,7 @@ LISTED_STATES: Final = (JobState.DEAD, *UNFINISHED)
 SCANNED_MAX: Final = 10_000
 """The records of one partition that a list looks at."""
 
-_Jobs = AsyncGenerator[FoundJob, None]
+_Jobs = AsyncGenerator[FoundJob]
 
 
 async def list_jobs(queue: QueueView, states: Collection[JobState], limit: int) -> _Jobs:

@@ -59,7 +59,7 @@ async def searches_from(admin: AdminCalls, places: Sequence[TopicPartition], tim
     return [Search(admin, at, ends[at].offset if found[at].offset < 0 else found[at].offset) for at in places]
 
 
-async def matches(searches: Iterable[Search], *needles: bytes) -> AsyncGenerator[tuple[TopicPartition, Record], None]:
+async def matches(searches: Iterable[Search], *needles: bytes) -> AsyncGenerator[tuple[TopicPartition, Record]]:
     """The searches take turns up to the ends of their logs, so a long log does not delay a match in another."""
     left = list(searches)
     while left:
@@ -81,7 +81,7 @@ class Search:
         self._end = end
         self._fetch_bytes = FIRST_BYTES
 
-    async def step(self, needles: Sequence[bytes]) -> AsyncGenerator[Record, None]:
+    async def step(self, needles: Sequence[bytes]) -> AsyncGenerator[Record]:
         """The records of the next fetch that may have a needle. Raises ApiError or CorruptionError."""
         fetched, is_decided, log_end = await self._fetch()
         batches, after = await self._portions.run(partial(_sift, fetched, needles, is_decided=is_decided))

@@ -60,7 +60,7 @@ def mark_in(value: bytes | None) -> Mark | None:
         fields = json.loads(value or b"")
         place = TopicPartition(str(fields["topic"]), int(fields["partition"]))
         return Mark(Kind(fields["kind"]), place, int(fields["offset"]))
-    except (ValueError, TypeError, LookupError, OverflowError, RecursionError):
+    except ValueError, TypeError, LookupError, OverflowError, RecursionError:
         return None
 
 

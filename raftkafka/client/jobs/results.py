@@ -42,7 +42,7 @@ def encoded_result(job_id: str, value: object) -> bytes:
             raise TooLargeError
     except NotJsonError as found:
         raise TypeError(f"the result is not JSON: found {found}") from None
-    except (TooLargeError, ValueError):  # Python refuses to write an int with thousands of digits
+    except TooLargeError, ValueError:  # Python refuses to write an int with thousands of digits
         raise TypeError(f"the result exceeds {JOB_MAX_BYTES} bytes, or has too long a number") from None
     return encoded
 
@@ -58,7 +58,7 @@ def result_in(value: bytes | None, timestamp_ms: int | None = None) -> Result | 
         if "error" in fields:
             return Result(None, str(fields["error"]), timestamp_ms)
         return Result(with_tuples([fields["value"]], frozenset(fields.get("tuples", ())))[0], None, timestamp_ms)
-    except (ValueError, TypeError, LookupError, AttributeError, RecursionError):
+    except ValueError, TypeError, LookupError, AttributeError, RecursionError:
         return None
 
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Sized
 from struct import iter_unpack
-from typing import TYPE_CHECKING, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from raftkafka.client.types import Headers, RecordMetadata, WallClock
 from raftkafka.client.validation import TIMESTAMPS
@@ -52,9 +52,6 @@ class Filling:
     size_bytes: int
 
 
-_Filling = TypeVar("_Filling", bound=Filling)
-
-
 class Room:
     """The memory that all batches of a producer share, and the callers waiting for it."""
 
@@ -75,7 +72,7 @@ class Sticky:
     switch_bytes: int
 
 
-class Appender(Generic[_Filling]):
+class Appender[FillingT: Filling]:
     """Appends records to the queues of one topic. `queues` has the waiting batches of each partition, or None.
 
     `hashes_keys` is False for a custom partitioner, and `now_ms` is None for the system clock.
@@ -85,7 +82,7 @@ class Appender(Generic[_Filling]):
 
     def __init__(  # noqa: PLR0917 - matches the compiled signature
         self,
-        queues: list[deque[_Filling] | None],
+        queues: list[deque[FillingT] | None],
         room: Room,
         sticky: Sticky,
         hashes_keys: bool,
@@ -137,7 +134,7 @@ class Appender(Generic[_Filling]):
             return self._sticky.current if self._sticky.given_bytes < self._sticky.switch_bytes else -1
         return (murmur2(key) & 0x7FFFFFFF) % len(self._queues) if self._hashes_keys and self._queues else -1
 
-    def _open_batch(self, partition: int, bytes_more: int) -> _Filling | None:
+    def _open_batch(self, partition: int, bytes_more: int) -> FillingT | None:
         if type(partition) is not int or not 0 <= partition < len(self._queues):
             return None
         room, waiting = self._room, self._queues[partition]

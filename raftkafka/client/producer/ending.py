@@ -32,7 +32,6 @@ async def flush_to_end(
 async def _while_progressing(flush: Callable[[], Awaitable[None]], pending: Callable[[], int]) -> None:
     if not (left := pending()):
         return
-    # Before Python 3.11.3, `asyncio.timeout` does not work in a task that is being cancelled.
     flushing = asyncio.ensure_future(flush())
     try:
         while not (await asyncio.wait([flushing], timeout=losses.ENDING_TIMEOUT_S))[0] and pending() < left:

@@ -10,7 +10,7 @@ import asyncio
 from array import array
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextvars import Context
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 
 from raftkafka.client.losses import Loss, Losses
 from raftkafka.client.outputs import Outputs
@@ -19,7 +19,6 @@ from raftkafka.record.layout import RecordFields
 
 _NOWHERE: Final = TopicPartition("", -1)
 _NO_OUTPUTS: Final[Mapping[Outputs, int]] = {}
-_Metadata = TypeVar("_Metadata")
 
 
 class Pending:
@@ -166,7 +165,7 @@ class Outcome(Pending):
         return tuple.__new__(RecordMetadata, (topic, partition, offset, self._times[index] if time_ms < 0 else time_ms))
 
 
-class Delivery(asyncio.Future[_Metadata]):
+class Delivery[Metadata](asyncio.Future[Metadata]):
     """The future of a `send` or a `send_batch`. It begins as a `LazyDelivery`, and changes its class as it is used.
 
     Each change sheds methods, which would slow every later call.
@@ -178,18 +177,18 @@ class Delivery(asyncio.Future[_Metadata]):
     outcome: Pending
 
 
-class UnusedDelivery(Delivery[_Metadata]):
+class UnusedDelivery[Metadata](Delivery[Metadata]):
     """The program has not asked for the outcome yet."""
 
     __slots__ = ()
 
-    def __await__(self) -> Generator[Any, None, _Metadata]:
+    def __await__(self) -> Generator[Any, None, Metadata]:
         _use(self)
         return self.__await__()
 
     __iter__ = __await__
 
-    def result(self) -> _Metadata:
+    def result(self) -> Metadata:
         _use(self)
         return self.result()
 
@@ -202,7 +201,7 @@ class UnusedDelivery(Delivery[_Metadata]):
         self.add_done_callback(fn, context=context)
 
 
-class LazyDelivery(UnusedDelivery[_Metadata]):
+class LazyDelivery[Metadata](UnusedDelivery[Metadata]):
     """Made without `__init__`, by `of` or by an `Appender`."""
 
     __slots__ = ()
@@ -236,7 +235,7 @@ class LazyDelivery(UnusedDelivery[_Metadata]):
         _set_up(self)
         return self.remove_done_callback(fn)
 
-    def set_result(self, result: _Metadata, /) -> None:
+    def set_result(self, result: Metadata, /) -> None:
         _set_up(self)
         self.set_result(result)
 
@@ -245,7 +244,7 @@ class LazyDelivery(UnusedDelivery[_Metadata]):
         self.set_exception(exception)
 
 
-def observe(future: asyncio.Future[_Metadata], on_done: Callable[[_Metadata | BaseException], None]) -> None:
+def observe[Metadata](future: asyncio.Future[Metadata], on_done: Callable[[Metadata | BaseException], None]) -> None:
     """Pass the result or the error to `on_done`. Unlike a callback, this does not count as the program's use of the future."""
 
     def pass_on(_: object) -> None:

@@ -12,7 +12,7 @@ from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from itertools import count
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.configs import ConfigResource, described
@@ -44,8 +44,6 @@ BACKOFF_MS: Final = 3_000
 """The four waits between five deliveries add up to 45 s."""
 _QUIET_TRIES: Final = 20
 _RESET_AGAIN_S: Final = 0.25
-
-_Result = TypeVar("_Result")
 
 
 class _Refused:
@@ -186,7 +184,7 @@ class GroupSetup:
             for command in self._commands:
                 self._warn(f"  {command}")
 
-    async def _unless_refused(self, step: Awaitable[_Result]) -> _Result | _Refused:
+    async def _unless_refused[Result](self, step: Awaitable[Result]) -> Result | _Refused:
         try:
             return await step
         except ApiError as error:

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections import deque
 from math import inf
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from raftkafka.client.share.deadlines import Deadlines
 from raftkafka.client.share.demand import Buffer, Supply, Wish
@@ -31,10 +31,8 @@ SUSPECT_PATIENCE_S: Final = 2.0
 so that it finally outlasts the handlers if no worker is idle."""
 _ACCEPT, _RELEASE, _RETURN = int(AcknowledgeType.ACCEPT), int(AcknowledgeType.RELEASE), int(AcknowledgeType.RETURN)
 
-_Runner = TypeVar("_Runner")
 
-
-class Jobs(Generic[_Runner]):
+class Jobs[Runner]:
     """The `Demand` of one run. After each step, the caller acts on the `deadlines`, reads the group's rules if the run
     `needs_rules`, and lets `startable` runners call `take`. `running` may begin with handlers that have outlived an
     earlier run. Any thread may set `is_draining`.
@@ -42,7 +40,7 @@ class Jobs(Generic[_Runner]):
 
     reserves = True
 
-    def __init__(self, buffer: Buffer, settings: ShareSettings, concurrency: int, running: dict[Job, _Runner]) -> None:
+    def __init__(self, buffer: Buffer, settings: ShareSettings, concurrency: int, running: dict[Job, Runner]) -> None:
         self.running = running
         self.deadlines = Deadlines(settings)
         self.retries = Retries(settings.redelivery_delay_ms / 1000, is_default=settings.has_default_delay)
@@ -67,7 +65,7 @@ class Jobs(Generic[_Runner]):
 
     # For the runners
 
-    def take(self, now: float, runner: _Runner) -> Job | None:
+    def take(self, now: float, runner: Runner) -> Job | None:
         """The job that the runner must start at once."""
         running = self.running
         while self._confirmed and len(running) < self._places:

@@ -14,7 +14,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from functools import partial
 from math import inf
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from raftkafka.client.connection import names
 from raftkafka.client.connection.address import Address
@@ -34,16 +34,14 @@ _LIFETIME_USED: Final = 0.8
 _TOKEN_RETRY: Final = 0.7
 """The share of the timeout in which a token issuer is retried. The check of a link makes only one attempt to log in."""
 
-_T = TypeVar("_T")
-
 
 class Runs(Protocol):
     """Calls a function that has marks. A node passes its scheduler (docs/design/event-loop.md)."""
 
-    def __call__(self, work: Callable[[], _T], /) -> Awaitable[_T]: ...
+    def __call__[T](self, work: Callable[[], T], /) -> Awaitable[T]: ...
 
 
-async def _at_once(work: Callable[[], _T], /) -> _T:
+async def _at_once[T](work: Callable[[], T], /) -> T:
     return work()
 
 

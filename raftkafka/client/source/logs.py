@@ -6,7 +6,7 @@ import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from functools import cached_property, partial
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.client.source.brokers import Brokers
 from raftkafka.client.source.connection import BrokerConnection
@@ -26,7 +26,6 @@ EMPTY_PATIENCE_S: Final = 2.0
 """How long `first_batches` goes on while a broker has records and returns none."""
 EMPTY_PAUSE_S: Final = 0.05
 
-_T = TypeVar("_T")
 _Epochs = dict[TopicPartitionTuple, int]
 _Firsts = dict[TopicPartitionTuple, FirstBatch | ApiError | None]
 
@@ -125,16 +124,16 @@ class Logs(Brokers):
             raise ApiError(response["error_code"] or ErrorCode.NETWORK_EXCEPTION, f"{leader.address} refuses a fetch")
         return found
 
-    async def _of_leaders(
+    async def _of_leaders[T](
         self,
         cluster: SourceCluster,
         places: Iterable[TopicPartitionTuple],
-        ask: Callable[[BrokerConnection, _Epochs], Awaitable[Mapping[TopicPartitionTuple, _T | ApiError]]],
+        ask: Callable[[BrokerConnection, _Epochs], Awaitable[Mapping[TopicPartitionTuple, T | ApiError]]],
         *,
         for_records: bool = False,
-    ) -> dict[TopicPartitionTuple, _T | ApiError]:
+    ) -> dict[TopicPartitionTuple, T | ApiError]:
         """Ask all leaders at once. The result has every place."""
-        found: dict[TopicPartitionTuple, _T | ApiError] = {}
+        found: dict[TopicPartitionTuple, T | ApiError] = {}
         by_leader: dict[int, _Epochs] = {}
 
         def sort() -> None:

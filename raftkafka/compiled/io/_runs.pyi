@@ -1,6 +1,4 @@
-from typing import TypeAlias
-
-_Run: TypeAlias = tuple[int, int, int, int, int]
+type _Run = tuple[int, int, int, int, int]
 
 def sound_run(buffer: bytes | bytearray | memoryview, rules: bytes, /) -> _Run: ...
 def read_cached(read: tuple[int, int, int, bytes], keeps: bool, /) -> tuple[_Run, bytes] | None: ...

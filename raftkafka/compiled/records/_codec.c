@@ -440,9 +440,7 @@ static PyObject *read_records(PyObject *module, PyObject *arguments)
             }
             if ((record = type->tp_alloc(type, 5)) == NULL)
                 break;
-#if PY_VERSION_HEX >= 0x030E0000
             ((PyTupleObject *)record)->ob_hash = -1; /* not computed yet; tp_alloc leaves 0, which is a valid hash */
-#endif
             PyList_SET_ITEM(records, number, record);
             PyTuple_SET_ITEM(record, 0, PyLong_FromLongLong(offset));
             PyTuple_SET_ITEM(record, 1, Py_NewRef(time));

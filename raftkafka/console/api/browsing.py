@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
-from typing import Annotated, Final, Literal, TypeVar
+from typing import Annotated, Final, Literal
 
 from raftkafka.client.consumer.consumer import Consumer
 from raftkafka.client.offsets import ROWS_MAX
@@ -129,7 +129,6 @@ async def browse_messages(call: Call[MessagesQuery, None]) -> Messages:
     )
 
 
-_T = TypeVar("_T")
 Given = Literal["earliest", "latest"] | tuple[Literal["offset", "timestamp"], int] | dict[int, int]
 
 
@@ -156,12 +155,12 @@ def _given(text: str) -> Given:
     raise bad_request("query.from: has to be earliest, latest, offset:N, timestamp:MS or next:PARTITION:OFFSET,...")
 
 
-async def _in_pieces(
-    look_up: Callable[[Sequence[TopicPartition]], Awaitable[dict[TopicPartition, _T]]],
+async def _in_pieces[T](
+    look_up: Callable[[Sequence[TopicPartition]], Awaitable[dict[TopicPartition, T]]],
     partitions: Sequence[TopicPartition],
-) -> dict[TopicPartition, _T]:
+) -> dict[TopicPartition, T]:
     """The client goes through all partitions of a call without yielding, and here it runs on the node's loop."""
-    found: dict[TopicPartition, _T] = {}
+    found: dict[TopicPartition, T] = {}
     for at in range(0, len(partitions), ROWS_MAX):
         found |= await look_up(partitions[at : at + ROWS_MAX])
     return found

@@ -90,7 +90,7 @@ async def _schema_of(context: Context, subject: str, seen_id: int | None) -> Lat
         return None if has_no_registry else UnknownSchema(problem=str(error))
     except RegistryError as error:
         return UnknownSchema(problem=str(error))
-    except (LookupError, TypeError, AttributeError):
+    except LookupError, TypeError, AttributeError:
         return UnknownSchema(problem="The answer is not that of a schema registry")
     return found
 

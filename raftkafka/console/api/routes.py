@@ -6,7 +6,7 @@ import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from dataclasses import is_dataclass
 from http import HTTPStatus
-from typing import Annotated, Any, Final, Generic, Literal, TypeVar, get_args, get_type_hints
+from typing import Annotated, Any, Final, Literal, get_args, get_type_hints
 
 from starlette.types import ASGIApp
 
@@ -17,9 +17,6 @@ from raftkafka.model.frozen import frozen
 from raftkafka.ports.access import Caller
 
 Method = Literal["GET", "POST", "PATCH", "DELETE"]
-Q = TypeVar("Q")
-B = TypeVar("B")
-_Handler = TypeVar("_Handler", bound=Callable[..., Awaitable[Any]])
 
 INT32_MAX: Final = (1 << 31) - 1
 
@@ -60,7 +57,7 @@ Browsers and proxies resolve the segments `.` and `..` even if they are escaped,
 
 
 @frozen
-class Call(Generic[Q, B]):
+class Call[Q, B]:
     """A validated request. `path` holds the path parameters, parsed according to `PATH_PARAMETERS`."""
 
     context: Context
@@ -101,15 +98,15 @@ class Route:
 class Routes(list[Route]):
     """The routes of one module, in the order of their handlers."""
 
-    def add(
+    def add[Handler: Callable[..., Awaitable[Any]]](
         self, method: Method, path: str, summary: str, *, status: HTTPStatus = HTTPStatus.OK, answer: Any = None
-    ) -> Callable[[_Handler], _Handler]:
+    ) -> Callable[[Handler], Handler]:
         """Decorate a handler. Its signature, `(call: Call[Query, Body]) -> Answer`, gives the types of the route.
 
         `answer` is for a handler that builds the response itself. A route without an answer has the status 204.
         """
 
-        def added(handler: _Handler) -> _Handler:
+        def added(handler: Handler) -> Handler:
             hints = get_type_hints(handler)
             query, body = get_args(hints["call"])
             answered = hints["return"] if is_dataclass(hints["return"]) else answer

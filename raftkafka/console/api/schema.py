@@ -17,7 +17,6 @@ from typing import (
     Final,
     Literal,
     NamedTuple,
-    TypeVar,
     Union,
     cast,
     get_args,
@@ -28,7 +27,6 @@ from typing import (
 from raftkafka.model.slices import sliced
 
 INT64_MAX: Final = (1 << 63) - 1
-_T = TypeVar("_T")
 
 
 class Range(NamedTuple):
@@ -98,16 +96,16 @@ def _is_required(field: Field[Any]) -> bool:
 # Parsing input
 
 
-def parse(kind: type[_T], value: object, where: str = "body") -> _T:
+def parse[T](kind: type[T], value: object, where: str = "body") -> T:
     """Convert decoded JSON to `kind`.
 
     Raises:
         InvalidValueError: the value does not match the type.
     """
-    return cast(_T, _parse(kind, value, where))
+    return cast(T, _parse(kind, value, where))
 
 
-def parse_query(kind: type[_T], pairs: Iterable[tuple[str, str]]) -> _T:
+def parse_query[T](kind: type[T], pairs: Iterable[tuple[str, str]]) -> T:
     """Convert query parameters to `kind`.
 
     Raises:

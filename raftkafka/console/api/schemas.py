@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from http import HTTPStatus
-from typing import Annotated, Any, Final, Literal, TypeVar
+from typing import Annotated, Any, Final, Literal
 from urllib.parse import quote
 
 from raftkafka.console.api.errors import HttpError
@@ -22,7 +22,6 @@ from raftkafka.schemas.limits import IMPORTS_MAX
 from raftkafka.schemas.registering import register
 
 PAGE_MAX: Final = 5_000
-_T = TypeVar("_T")
 _REFUSALS: Final = {
     400: (HTTPStatus.BAD_REQUEST, ErrorCode.INVALID_REQUEST.name),
     403: (HTTPStatus.FORBIDDEN, "SUBJECT_AUTHORIZATION_FAILED"),
@@ -157,7 +156,7 @@ def refusal_of(error: RegistryError) -> HttpError:
     return HttpError(*_REFUSALS.get(error.code.status, _UNAVAILABLE), str(error))
 
 
-async def _ask(call: Call[Any, None], target: str, read: Callable[[Any], _T]) -> _T:
+async def _ask[T](call: Call[Any, None], target: str, read: Callable[[Any], T]) -> T:
     with _as_http_errors(f"GET {target}"):
         return read(await call.context.registry.call("GET", target))
 

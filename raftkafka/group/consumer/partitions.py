@@ -9,13 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 from types import MappingProxyType
-from typing import Any, Final, NamedTuple, Protocol, TypeVar
+from typing import Any, Final, NamedTuple, Protocol
 
 from raftkafka.model.api.consumer_groups import TopicPartitions
 from raftkafka.model.ids import PartitionIndex, TopicId
 from raftkafka.model.slices import sliced_sparsely
-
-_V = TypeVar("_V")
 
 Partitions = Mapping[TopicId, frozenset[PartitionIndex]]
 Grants = Mapping[TopicId, Mapping[PartitionIndex, int]]
@@ -43,7 +41,7 @@ class Topics(Protocol):
     def name_of(self, topic_id: TopicId) -> str | None: ...
 
 
-def by_topic(partitions: Mapping[TopicId, _V]) -> Iterable[tuple[TopicId, _V]]:
+def by_topic[V](partitions: Mapping[TopicId, V]) -> Iterable[tuple[TopicId, V]]:
     return sliced_sparsely(list(partitions.items()))
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from math import inf
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.group.consumer.partitions import NOTHING, Grants, Partitions
 from raftkafka.group.consumer.values import Holding, MemberState, Profile
@@ -15,8 +15,6 @@ from raftkafka.model.api.group_members import JoinGroupProtocol
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import MemberId, PartitionIndex, TopicId
-
-_K = TypeVar("_K")
 
 NO_PROFILE: Final = Profile()
 NO_HOLDING: Final = Holding(
@@ -182,7 +180,7 @@ class Roster:
                 del self._holders[topic]
 
 
-def _count(counts: dict[_K, int], key: _K, by: int) -> int:
+def _count[K](counts: dict[K, int], key: K, by: int) -> int:
     if count := counts.get(key, 0) + by:
         counts[key] = count
     else:

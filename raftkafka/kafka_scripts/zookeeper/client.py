@@ -51,7 +51,7 @@ def decoded(data: bytes | None, path: str) -> dict[str, Any]:
     """The JSON document of a node. Raises ZookeeperError."""
     try:
         found = json.loads(data or b"{}")
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         found = None
     if not isinstance(found, dict):
         raise not_kafkas(path)

@@ -88,7 +88,7 @@ class Client:
                 client = cls(connection, ClientSession(), chroot)
                 try:
                     client._open(int(timeout_s * 1000))
-                except (OSError, ProtocolError, ZookeeperError):
+                except OSError, ProtocolError, ZookeeperError:
                     connection.close()
                     continue
                 return client
@@ -165,7 +165,7 @@ class Client:
             self._connection.sendall(self._session.encode_request(self._xid, request))
             while not isinstance(outcome := self._next(), Outcome):
                 pass  # an event: nothing is watched
-        except (OSError, ProtocolError):
+        except OSError, ProtocolError:
             raise _error(ZkErrorCode.CONNECTIONLOSS, path) from None
         answer = outcome.reply.answer
         if isinstance(answer, ErrorResult):

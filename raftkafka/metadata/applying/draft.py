@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType
-from typing import TypeVar
 
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.commands import Command
@@ -23,9 +22,6 @@ from raftkafka.model.acl_table import AclTable
 from raftkafka.model.ids import LeaderEpoch, NodeId, PartitionIndex, RaftIndex, TopicId, TopicIdPartition
 from raftkafka.model.rights import AclBinding, CredentialKey, ScramCredential
 from raftkafka.model.slices import sliced
-
-_K = TypeVar("_K")
-_V = TypeVar("_V")
 
 
 class Draft:
@@ -358,6 +354,6 @@ class Draft:
             self._touched.add(TopicIdPartition(topic.topic_id, PartitionIndex(index)))
 
 
-def _copy(mapping: Mapping[_K, _V]) -> dict[_K, _V]:
+def _copy[K, V](mapping: Mapping[K, V]) -> dict[K, V]:
     """`dict` would look up every key of a proxy again, which takes twenty times as long."""
     return mapping.copy() if isinstance(mapping, MappingProxyType) else dict(mapping)

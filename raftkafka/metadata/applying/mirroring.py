@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from types import MappingProxyType
-from typing import TypeVar
 
 from raftkafka.metadata.applying.draft import Draft
 from raftkafka.metadata.commands import (
@@ -38,9 +37,6 @@ from raftkafka.model.features import LINK_MEMORY
 from raftkafka.model.ids import RaftIndex
 from raftkafka.model.rights import AclBinding
 from raftkafka.model.slices import sliced
-
-_K = TypeVar("_K")
-_V = TypeVar("_V")
 
 
 def set_link(draft: Draft, _: RaftIndex, command: SetLink) -> ErrorCode:
@@ -180,7 +176,7 @@ def _topics_of(draft: Draft, link: str) -> list[Topic]:
     return [each for each in sliced(draft.topics.values()) if each.mirror is not None and each.mirror.link == link]
 
 
-def _changed(before: Mapping[_K, _V], added: Mapping[_K, _V], removed: Iterable[_K]) -> Mapping[_K, _V]:
+def _changed[K, V](before: Mapping[K, V], added: Mapping[K, V], removed: Iterable[K]) -> Mapping[K, V]:
     after = before.copy() if isinstance(before, MappingProxyType) else dict(before)
     after.update(added)
     for key in removed:

@@ -8,20 +8,19 @@ reports that.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Generic
 
 from raftkafka.metadata.commands import Command
 from raftkafka.metadata.image import Image
-from raftkafka.model.api import ResponseT_co
+from raftkafka.model.api import Response
 from raftkafka.model.frozen import frozen
 
 
 @frozen
-class Decision(Generic[ResponseT_co]):
+class Decision[Reply: Response = Response]:
     """`respond` builds the response from the image after `commands` are applied, or from any image if there are none.
 
     It checks the image instead of trusting the decision, because only the committed state counts.
     """
 
     commands: tuple[Command, ...] = ()
-    respond: Callable[[Image], ResponseT_co]
+    respond: Callable[[Image], Reply]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from raftkafka.metadata.commands import AddAcl, Command, ForgetInherited, NoteCopiedRights, NoteOrigin, RemoveAcl
 from raftkafka.metadata.decide.links import topics_of
@@ -29,20 +29,19 @@ from raftkafka.model.source_rights import SourceAcls, SourceQuotas
 NOTED_PER_COMMAND: Final = 50
 """With the longest names, these fit in a Raft entry."""
 
-_R = TypeVar("_R", AclBinding, api.QuotaSubject)
 _Theirs = SourceAcls | SourceQuotas
 
 
 @dataclass
-class Differences(Generic[_R]):
+class Differences[R: (AclBinding, api.QuotaSubject)]:
     """Receives what an operator should know about a plan."""
 
-    refused: list[tuple[_R, str]] = field(default_factory=list)
+    refused: list[tuple[R, str]] = field(default_factory=list)
     """This cluster does not take them."""
-    withheld: list[_R] = field(default_factory=list)
+    withheld: list[R] = field(default_factory=list)
     """They were removed or changed here, and the source still has them as they were."""
-    removed: list[_R] = field(default_factory=list)
-    extra: list[_R] = field(default_factory=list)
+    removed: list[R] = field(default_factory=list)
+    extra: list[R] = field(default_factory=list)
     """They stay here, although the source lacks them."""
 
 

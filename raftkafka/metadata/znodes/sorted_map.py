@@ -9,16 +9,12 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, Final, TypeVar, overload
+from typing import Any, Final, overload
 
 CHUNK_MAX: Final = 512
 
-K = TypeVar("K", bound=Any)
-V = TypeVar("V")
-_T = TypeVar("_T")
 
-
-class SortedMap(Mapping[K, V]):
+class SortedMap[K: Any, V](Mapping[K, V]):
     """Immutable: `put` and `without` return a new map."""
 
     __slots__ = ("_firsts", "_keys", "_length", "_values")
@@ -51,7 +47,7 @@ class SortedMap(Mapping[K, V]):
     @overload
     def get(self, key: K, /) -> V | None: ...
     @overload
-    def get(self, key: K, default: V | _T, /) -> V | _T: ...
+    def get[T](self, key: K, default: V | T, /) -> V | T: ...
     def get(self, key: K, default: Any = None, /) -> Any:
         chunk = bisect_right(self._firsts, key) - 1
         if chunk >= 0:

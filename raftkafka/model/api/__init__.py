@@ -49,7 +49,7 @@ from dataclasses import is_dataclass
 from functools import cache
 from importlib import import_module
 from pkgutil import iter_modules
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, cast, get_args
+from typing import Any, ClassVar, Final, cast, get_args
 
 from raftkafka.model.api.facts import Facts
 from raftkafka.model.api.refusals import error_fields, has_error_code, refused, refused_rows, required_fields, row_class
@@ -65,18 +65,7 @@ class Response:
     __slots__ = ()
 
 
-if TYPE_CHECKING:
-    # The default lets `Request` alone stand for any request. Python's own TypeVar takes one from 3.13 on.
-    from typing_extensions import TypeVar
-
-    ResponseT_co = TypeVar("ResponseT_co", bound=Response, covariant=True, default=Response)
-else:
-    from typing import TypeVar
-
-    ResponseT_co = TypeVar("ResponseT_co", bound=Response, covariant=True)
-
-
-class Request(Generic[ResponseT_co]):
+class Request[Reply: Response = Response]:
     """The base of all requests. The type argument is the response, so a call that sends a request knows its result."""
 
     __slots__ = ()
@@ -89,7 +78,7 @@ class Request(Generic[ResponseT_co]):
         if missing := [*_missing_from(cls)]:
             raise InvariantViolationError(f"the request {cls.__name__} needs {', and '.join(missing)}")
 
-    def refusal(self, code: ErrorCode, message: str | None = None, *, in_every_row: bool = False) -> ResponseT_co:
+    def refusal(self, code: ErrorCode, message: str | None = None, *, in_every_row: bool = False) -> Reply:
         """The response that refuses the whole request. May pause.
 
         The rows carry the error if the response has no code of its own, and also with `in_every_row`.
@@ -133,13 +122,13 @@ def _declared_response(request: type[Request]) -> str | None:
     return None
 
 
-def response_of(request: type[Request[ResponseT_co]]) -> type[ResponseT_co]:
+def response_of[Reply: Response](request: type[Request[Reply]]) -> type[Reply]:
     """The class that the request's type argument names. Raises InvariantViolationError if its module has none."""
     name = _declared_response(request) or ""
     response = getattr(import_module(request.__module__), name, None)
     if not (isinstance(response, type) and issubclass(response, Response)):
         raise InvariantViolationError(f"the request {request.__name__} needs `class {name}(Response)` in its module")
-    return cast(type[ResponseT_co], response)
+    return cast(type[Reply], response)
 
 
 @cache

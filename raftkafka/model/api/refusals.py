@@ -9,15 +9,15 @@ from __future__ import annotations
 
 from dataclasses import MISSING, fields, is_dataclass
 from functools import cache
-from typing import Any, NamedTuple, TypeVar, get_args, get_type_hints
+from typing import Any, NamedTuple, get_args, get_type_hints
 
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced_rows
 
-_T = TypeVar("_T")
 
-
-def refused(kind: type[_T], row: Any, code: ErrorCode, message: str | None = None, *, in_every_row: bool = False) -> _T:
+def refused[T](
+    kind: type[T], row: Any, code: ErrorCode, message: str | None = None, *, in_every_row: bool = False
+) -> T:
     """The answer of class `kind` to `row`, which may be just a name or a number.
 
     With `in_every_row`, nested rows repeat the error even if the answer carries it itself.
@@ -35,9 +35,9 @@ def refused(kind: type[_T], row: Any, code: ErrorCode, message: str | None = Non
     return kind(**values)
 
 
-def refused_rows(
-    kind: type[_T], rows: Any, code: ErrorCode, message: str | None = None, *, in_every_row: bool = False
-) -> tuple[_T, ...]:
+def refused_rows[T](
+    kind: type[T], rows: Any, code: ErrorCode, message: str | None = None, *, in_every_row: bool = False
+) -> tuple[T, ...]:
     """As `refused`, for each row."""
     return tuple([refused(kind, each, code, message, in_every_row=in_every_row) for each in sliced_rows(rows)])
 

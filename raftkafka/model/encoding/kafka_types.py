@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from io import BytesIO
 from struct import Struct, pack
-from typing import Any, Final, NoReturn, TypeVar, cast
+from typing import Any, Final, NoReturn, cast
 
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.slices import pause, sliced, sliced_rows
@@ -30,8 +30,6 @@ PARTS_PER_PIECE: Final = 256
 PIECE_MAX_BYTES: Final = 1 << 20
 _SHARED_MAX: Final = 16
 _SHARED_MAX_BYTES: Final = 16 << 10
-
-_T = TypeVar("_T")
 
 
 def malformed(what: str) -> NoReturn:
@@ -264,13 +262,13 @@ class Reader:
             malformed("null in place of a string")
         return value
 
-    def shared(self, read: Callable[[Reader], _T]) -> _T:
+    def shared[T](self, read: Callable[[Reader], T]) -> T:
         """`read(self)`, or the very result of a recent call if the same bytes follow again."""
         start = self.at
         for reader, raw, earlier in self._seen:
             if reader is read and self.raw[start : start + len(raw)] == raw:
                 self.at += len(raw)
-                return cast("_T", earlier)
+                return cast("T", earlier)
         value = read(self)
         if self.at - start <= _SHARED_MAX_BYTES:
             self._seen = ((read, self.raw[start : self.at], value), *self._seen[: _SHARED_MAX - 1])

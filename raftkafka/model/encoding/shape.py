@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from dataclasses import fields as dataclass_fields
 from enum import IntEnum
 from types import NoneType, UnionType
-from typing import Annotated, Any, Final, Generic, NoReturn, TypeVar, Union, get_args, get_origin, get_type_hints
+from typing import Annotated, Any, Final, NoReturn, Union, get_args, get_origin, get_type_hints
 
 from raftkafka.model.encoding import fields
 from raftkafka.model.encoding.fields import RANGES, Length, Range
@@ -20,8 +20,6 @@ from raftkafka.model.encoding.kafka_types import fitted
 from raftkafka.model.errors import ErrorCode, ProtocolError
 from raftkafka.model.ids import GroupId, MemberId
 from raftkafka.model.slices import sliced_rows
-
-T = TypeVar("T")
 
 UUID_BYTES: Final = fields.UUID.size
 STRING_MAX_CHARS: Final = 32_767
@@ -263,7 +261,7 @@ def is_optional(hint: Any) -> bool:
     return fields.LAST_UNLESS_DEFAULT in get_args(hint)
 
 
-class Shape(Generic[T]):
+class Shape[T]:
     """Encodes a value class as an array of its fields in declaration order, omitting Kafka-only fields. `by_hand` lists
     fields with a faster codec.
     """

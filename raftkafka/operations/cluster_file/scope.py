@@ -7,7 +7,7 @@ share no item, and a file deletes exactly the items that it could list.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.model.api.quotas import CLIENT_ID, USER, QuotaSubject
 from raftkafka.model.api.scopes import SECTIONS
@@ -20,8 +20,6 @@ Item = str | AclBinding | QuotaSubject
 """The key of an entry in its section."""
 Prefixes = Mapping[str, tuple[str, ...]]
 """The prefixes of each section."""
-
-_Item = TypeVar("_Item", bound=Item)
 
 
 @frozen
@@ -46,7 +44,7 @@ class Scope:
         shorter = [each for each in self.prefixes[section] if each != prefix]
         return prefix in self.prefixes[section] and _longest(shorter, prefix) > _longest(self.excepted[section], prefix)
 
-    def among(self, section: str, items: Iterable[_Item]) -> list[_Item]:
+    def among[ItemT: Item](self, section: str, items: Iterable[ItemT]) -> list[ItemT]:
         return [each for each in items if self.holds(section, each)]
 
 

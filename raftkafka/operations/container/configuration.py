@@ -119,7 +119,7 @@ def _own_bootstrap_server(values: Mapping[str, Value]) -> dict[str, Value]:
     try:
         with socket.socket() as trial:
             trial.bind((found[1], 0))
-    except (OSError, TypeError):
+    except OSError, TypeError:
         return {}
     return {_BOOTSTRAP: replace(values[_BOOTSTRAP], text=f"localhost:{found[2]}")}
 

@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.api.scram import AlterUserScramCredentials, ScramDeletion
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode, StorageError
@@ -86,7 +86,7 @@ def recorded_users(record: Path) -> frozenset[str]:
     """Without a readable record, no user is deleted, and the warning names them all."""
     try:
         return frozenset(json.loads(record.read_bytes()))
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return frozenset()
 
 
@@ -146,7 +146,7 @@ async def _create(node: Node, topic: NewTopic) -> None:
         await asyncio.sleep(2 * _RETRY_S)
 
 
-async def _ask(node: Node, request: Request[ResponseT_co]) -> ResponseT_co:
+async def _ask[Reply: Response](node: Node, request: Request[Reply]) -> Reply:
     """Ask the controller until it answers. Both requests may be repeated."""
     while True:
         try:

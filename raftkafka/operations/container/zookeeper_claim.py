@@ -172,5 +172,5 @@ def _text(client: Client, path: str) -> str:
 def _resolves(server: Address) -> bool:
     try:
         return bool(socket.getaddrinfo(*server))
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return False

@@ -148,7 +148,7 @@ class Edits:
 def _recorded(directory: Path) -> dict[str, Any]:
     try:
         return dict(json.loads(read_bounded(directory / _RECORD, SETTINGS)))
-    except (FileNotFoundError, ValueError, TypeError, RecursionError):
+    except FileNotFoundError, ValueError, TypeError, RecursionError:
         return {}
 
 

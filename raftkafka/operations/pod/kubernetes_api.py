@@ -67,12 +67,12 @@ def call(method: str, target: str, environment: Mapping[str, str], body: object 
 def has_expired(token: str, now_s: float) -> bool:
     try:
         return bool(json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))["exp"] <= now_s)
-    except (ValueError, LookupError):
+    except ValueError, LookupError:
         return False
 
 
 def _message(response: HttpResponse) -> str:
     try:
         return str(json.loads(response.body)["message"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return response.reason

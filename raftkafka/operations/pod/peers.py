@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from raftkafka.client.types import OldReleaseError
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.operations.as_node import as_node
 from raftkafka.operations.pod.release import CLIENT_PORT, Release, write_whole
@@ -33,13 +33,13 @@ class Peers:
         self.reasons: dict[int, str] = {}
         self.has_met_old_release = False
 
-    async def ask(self, node_ids: Iterable[int], request: Request[ResponseT_co]) -> dict[int, ResponseT_co]:
+    async def ask[Reply: Response](self, node_ids: Iterable[int], request: Request[Reply]) -> dict[int, Reply]:
         """The responses of the pods that respond."""
         asked = list(node_ids)
         answers = await asyncio.gather(*[self._ask_one(each, request) for each in asked])
         return {node_id: answer for node_id, answer in zip(asked, answers, strict=True) if answer is not None}
 
-    async def _ask_one(self, node_id: int, request: Request[ResponseT_co]) -> ResponseT_co | None:
+    async def _ask_one[Reply: Response](self, node_id: int, request: Request[Reply]) -> Reply | None:
         try:
             async with asyncio.timeout(ANSWER_TIMEOUT_S):
                 channel = await self._connect(self._release.host(node_id), CLIENT_PORT)

@@ -51,7 +51,7 @@ def _serves_below_lowest_level(release: Release) -> bool:
     try:
         release.renew_keystore()
         peers = Peers(release, 0)
-    except (RaftKafkaError, OSError):
+    except RaftKafkaError, OSError:
         return False  # `shrink_to` reports it
     answers = run(peers.ask(release.founders, DescribeCluster())).values()
     serving = [each for each in answers if each.brokers and not each.awaits_migration]

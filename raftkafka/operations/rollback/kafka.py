@@ -9,7 +9,7 @@ import time
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
 from raftkafka.client.connection.security import SecurityOptions, client_security
@@ -32,8 +32,6 @@ _RETRY_S: Final = 0.2
 _FETCH_BYTES: Final = 1 << 20
 _RECORDS_PER_BATCH: Final = 1_000
 _ALL_REPLICAS: Final = -1
-
-_Result = TypeVar("_Result")
 
 
 class Kafka(OtherCluster):
@@ -195,7 +193,7 @@ class Kafka(OtherCluster):
 
         return await self._retried(attempt)
 
-    async def _retried(self, attempt: Callable[[], Awaitable[_Result]]) -> _Result:
+    async def _retried[Result](self, attempt: Callable[[], Awaitable[Result]]) -> Result:
         deadline = time.monotonic() + self._timeout_ms / 1000
         while True:
             try:
@@ -217,7 +215,7 @@ def _check(row: wire.Message, action: str, harmless: ErrorCode = ErrorCode.NONE)
         )
 
 
-def _raised(found: _Result | ApiError) -> _Result:
+def _raised[Result](found: Result | ApiError) -> Result:
     if isinstance(found, ApiError):
         raise found
     return found

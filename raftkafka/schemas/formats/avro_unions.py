@@ -78,7 +78,7 @@ class Union:
         """Whether the encoder takes the JSON, as it stands, for a value of this branch."""
         try:
             choice = Writer(self._named).choose(json.loads(text, parse_float=Decimal), self._branches)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return False
         return choice.branch == branch and not choice.is_named
 

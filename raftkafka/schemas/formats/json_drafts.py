@@ -119,7 +119,7 @@ def _specification(standard: Any) -> Specification[Any]:
     def id_of(contents: Any) -> str | None:
         try:
             found = strict.id_of(contents)
-        except (AttributeError, TypeError):  # a pointer may lead through values that are no schemas
+        except AttributeError, TypeError:  # a pointer may lead through values that are no schemas
             return None
         return found if isinstance(found, str) else None
 

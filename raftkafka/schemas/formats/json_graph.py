@@ -183,7 +183,7 @@ class Graph:
         elif "$ref" in schema:
             try:
                 found.append((*_resolved(schema["$ref"], resolver), False))
-            except (Unresolvable, ValueError):
+            except Unresolvable, ValueError:
                 node.rest = ANY
 
         for each, its_resolver, applies in found:
@@ -220,7 +220,7 @@ class Graph:
 def _resolved(reference: str, resolver: Any) -> tuple[Any, Any]:
     try:
         found = resolver.lookup(reference)
-    except (TypeError, AttributeError):  # the pointer leads through a value that has no members
+    except TypeError, AttributeError:  # the pointer leads through a value that has no members
         raise ValueError(f"the target of $ref {reference!r} is malformed") from None
     return found.contents, found.resolver
 

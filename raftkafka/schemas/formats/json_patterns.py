@@ -42,7 +42,7 @@ def _compiled(pattern: str) -> Any:
     r"""The compiled pattern, or the error's message. `regex` knows more syntax, such as \p{L}, but compiles slowly."""
     try:
         return re.compile(pattern)
-    except (re.error, OverflowError):
+    except re.error, OverflowError:
         pass
     try:
         return regex.compile(pattern)

@@ -85,7 +85,7 @@ class Files:
         if is_descriptor(source):
             try:
                 loaded = Loaded(FileDescriptorProto.FromString(base64.b64decode(source)))
-            except (ValueError, DecodeError):
+            except ValueError, DecodeError:
                 raise ValueError("it is neither .proto text nor a base64 FileDescriptorProto") from None
             self.add_well_known(map(str, loaded.file.dependency))
         else:

@@ -73,7 +73,7 @@ class Filler:
         url = content.pop("@type")
         try:
             kind = self._pool.FindMessageTypeByName(url.rpartition("/")[2])
-        except (KeyError, AttributeError):
+        except KeyError, AttributeError:
             raise ValueError(f"{path}: the schema has no type {url}") from None
         has_own_form = kind.full_name in (*FREE_FORM, *_TEXTUAL, _ANY) or is_wrapper(kind)
         if has_own_form and list(content) != ["value"]:

@@ -107,7 +107,7 @@ class Cursor:
 def _named(name: str) -> str:
     try:
         return chr(ord(unicodedata.lookup(name.strip())))
-    except (KeyError, TypeError):  # Python also has names for sequences of characters.
+    except KeyError, TypeError:  # Python also has names for sequences of characters.
         raise PatternError(f"no character has the name {name}") from None
 
 

@@ -8,7 +8,7 @@ unless its only other listener is CONTROLLER_ONLY.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.model.api.broker_lifecycle import CONTROLLER_ONLY
 from raftkafka.settings import parsers
@@ -18,8 +18,6 @@ from raftkafka.settings.security.protocols import ListenerSecurity
 from raftkafka.settings.tls import SecurityProtocol
 from raftkafka.settings.validate import controller_listener, is_every_interface, is_loopback
 from raftkafka.settings.values import Listener, Settings
-
-_T = TypeVar("_T")
 
 CONTROLLER: Final = "CONTROLLER"
 _BOTH: Final = frozenset({"broker", "controller"})
@@ -64,7 +62,7 @@ def _with_security(
         text = f"{CONTROLLER_ONLY} has the protocol of the controller listener, which does not encrypt"
         keys.error(_PROTOCOLS, f"{_PROTOCOLS}: {text}")
 
-    def renamed(found: dict[str, _T]) -> tuple[tuple[str, _T], ...]:
+    def renamed[T](found: dict[str, T]) -> tuple[tuple[str, T], ...]:
         return tuple([(CONTROLLER if name in controllers else name, each) for name, each in found.items()])
 
     return replace(settings, tls=renamed(security.tls), sasl=renamed(security.sasl)), security.protocols

@@ -8,14 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.model.queues import QUEUE_CONFIGS
 from raftkafka.model.schedules import TARGET_CONFIG
 from raftkafka.settings.topics.declaration import TopicConfig, declared_in, text_of
 from raftkafka.settings.topics.others import NOT_STORED, STORED_WITHOUT_EFFECT, UNTYPED, TopicValues
-
-_Values = TypeVar("_Values", bound=TopicValues)
 
 
 def by_name(configs: Iterable[TopicConfig]) -> dict[str, TopicConfig]:
@@ -58,7 +56,7 @@ LISTED_IF_SET: Final = frozenset({TARGET_CONFIG, *QUEUE_CONFIGS})
 """Kafka has no such configs, so DescribeConfigs lists them only for a topic that has a value, or on request."""
 
 
-def overridden(broker: _Values, topic: Mapping[str, str]) -> _Values:
+def overridden[Values: TopicValues](broker: Values, topic: Mapping[str, str]) -> Values:
     """The broker's values, overridden by a topic's own configs. Raises ValueError for an invalid number."""
     own = {each.field: each.accepted.read(text) for each in _TYPED if (text := topic.get(each.name)) is not None}
     return replace(broker, **own) if own else broker

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from raftkafka.model.api.configs import ConfigType
 from raftkafka.model.frozen import frozen
@@ -24,17 +24,15 @@ LIST_CHARS_MAX: Final = 32_767
 _REPLICAS: Final = re.compile(r"\d{1,9}:\d{1,9}(,\d{1,9}:\d{1,9})*")
 _VERSION: Final = re.compile(r"\d+(\.\d+)+(-IV\d+)?", re.ASCII)
 
-_T = TypeVar("_T")
-
 
 @frozen
-class Accepted(Generic[_T]):
+class Accepted[T]:
     """A set of valid values."""
 
     kind: ConfigType
     check: Callable[[str], str | None]
     """Returns what was expected instead of this text, or None if it is valid."""
-    read: Callable[[str], _T]
+    read: Callable[[str], T]
     """Converts a valid text, as the metadata stores it."""
     bounds: tuple[int, int] = (0, 0)
     """The lowest and the highest value of an integer."""

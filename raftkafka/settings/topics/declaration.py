@@ -7,13 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import field, fields, replace
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from raftkafka.model.api.configs import ConfigType
 from raftkafka.model.frozen import frozen
 from raftkafka.settings.topics.accepted import Accepted
 
-_T = TypeVar("_T")
 _DECLARATION: Final = "topic config"
 
 
@@ -66,15 +65,15 @@ class TopicConfig:
         return () if self.broker is None else (self.broker.name, *self.broker.coarser)
 
 
-def typed(
+def typed[T](
     name: str,
-    accepted: Accepted[_T],
+    accepted: Accepted[T],
     *,
-    default: _T,
+    default: T,
     meaning: str,
     broker: BrokerKey | None,
     mirror_inherits: bool,
-) -> _T:
+) -> T:
     """Declare a topic config as the field of a dataclass."""
     config = TopicConfig(
         name=name,
@@ -87,12 +86,12 @@ def typed(
     return field(default=default, metadata={_DECLARATION: config})
 
 
-def untyped(name: str, accepted: Accepted[_T], *, default: _T, meaning: str) -> TopicConfig:
+def untyped[T](name: str, accepted: Accepted[T], *, default: T, meaning: str) -> TopicConfig:
     """Declare a topic config without a broker key, whose users read its text from the topic's metadata."""
     return TopicConfig(name=name, accepted=accepted, default=text_of(default), meaning=meaning)
 
 
-def ignored(name: str, accepted: Accepted[_T], *, default: _T | None, why: str) -> TopicConfig:
+def ignored[T](name: str, accepted: Accepted[T], *, default: T | None, why: str) -> TopicConfig:
     """Declare a topic config that is accepted, but has no effect."""
     text = "" if default is None else text_of(default)
     return TopicConfig(name=name, accepted=accepted, default=text, why_ignored=why)

@@ -101,7 +101,7 @@ class LogTruncation:
                 await producer_replay.replay_in_slices(
                     self._disk, self._segments, table, offset, in_slices=in_slices, is_stale=is_stale
                 )
-        except (CorruptionError, StorageError):
+        except CorruptionError, StorageError:
             # If the log changed during a read, the error does not indicate a disk failure.
             if not is_stale():
                 raise

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from functools import partial
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from crc32c import crc32c
 
@@ -51,7 +51,6 @@ THREAD_FROM_BYTES: Final = {GZIP: 4 << 10, ZSTD: 4 << 10, SNAPPY: 64 << 10, LZ4:
 LOOP_UNFOLDED_BYTES_MAX: Final = 256 << 10
 """A batch with more is never decompressed or compressed on the loop."""
 
-_T = TypeVar("_T")
 
 Batch = tuple[BatchHeader, memoryview]
 
@@ -64,9 +63,9 @@ class Workers(Protocol):
         """Whether to use the compiled key map."""
         ...
 
-    def in_slices(self, work: Callable[[], _T], /) -> Awaitable[_T]: ...
+    def in_slices[T](self, work: Callable[[], T], /) -> Awaitable[T]: ...
 
-    def in_thread(self, work: Callable[[], _T], /) -> Awaitable[_T]: ...
+    def in_thread[T](self, work: Callable[[], T], /) -> Awaitable[T]: ...
 
 
 class StoppedError(Exception):
@@ -88,7 +87,7 @@ class CleaningReader:
         if self.is_stopped:
             raise StoppedError
 
-    async def run(self, work: Callable[[], _T], *, in_thread: bool = False) -> _T:
+    async def run[T](self, work: Callable[[], T], *, in_thread: bool = False) -> T:
         result = await (self._workers.in_thread if in_thread else self._workers.in_slices)(work)
         self.check()
         return result

@@ -150,7 +150,7 @@ class Compactor:
             return await work()
         except StoppedError:
             return None
-        except (CorruptionError, StorageError):
+        except CorruptionError, StorageError:
             # If the log was closed or truncated meanwhile, the error does not indicate a disk failure.
             if self._run is run:
                 raise

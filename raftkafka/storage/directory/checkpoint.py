@@ -45,7 +45,7 @@ def decode(content: bytes) -> dict[tuple[str, int], Offset] | None:
         version, count = int(lines[0]), int(lines[1])
         rows = [line.split(" ") for line in lines[2:]]
         offsets = {(intern(topic), int(partition)): Offset(int(offset)) for topic, partition, offset in rows}
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         return None
     if version != VERSION or count != len(offsets) or any(not 0 <= offset <= INT64_MAX for offset in offsets.values()):
         return None

@@ -20,6 +20,6 @@ def decode_topic_id(text: str) -> TopicId | None:
     """The 16 bytes of `encode_topic_id`; None for anything else."""
     try:
         raw = base64.b64decode(text + "==", altchars=b"-_", validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return None
     return TopicId(raw) if len(raw) == 16 else None

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 from operator import attrgetter
-from typing import TypeVar
 
 from raftkafka.compiled import COMPILED
 from raftkafka.model.errors import FileError
@@ -22,14 +21,13 @@ from raftkafka.storage.journal.layout import ENTRY, ENTRY_PLACE
 if IS_COMPILED:
     from raftkafka.compiled.append import _append
 
-_T = TypeVar("_T")
-Rows = list[tuple[_T, Appender]]
+type Rows[T] = list[tuple[T, Appender]]
 """Partitions with their append states."""
 
 
-def gather(  # noqa: PLR0917 - as its twin
-    rows: Rows[_T], unsaved: dict[_T, int], logs_max: int, sequence: int, size_max: int, room: memoryview
-) -> tuple[int, Rows[_T], list[_T]]:
+def gather[T](  # noqa: PLR0917 - as its twin
+    rows: Rows[T], unsaved: dict[T, int], logs_max: int, sequence: int, size_max: int, room: memoryview
+) -> tuple[int, Rows[T], list[T]]:
     """Write an entry for each of the leading rows into `room`, while the largest one would fit.
 
     Return the size of the entries, their rows, and the partitions whose files must be synced instead. `unsaved` gets
@@ -79,7 +77,7 @@ def abandon(state: Appender) -> None:
     state.journaling.pop()
 
 
-def end_commit(rows: Rows[_T]) -> list[_T]:
+def end_commit[T](rows: Rows[T]) -> list[T]:
     """The oldest running commit, with these rows, is durable. Return the partitions that must announce a new high watermark."""
     moved = []
     for partition, state in rows:
@@ -89,7 +87,7 @@ def end_commit(rows: Rows[_T]) -> list[_T]:
     return moved
 
 
-def steps() -> tuple[Callable[..., tuple[int, Rows[_T], list[_T]]], Callable[[Rows[_T]], list[_T]]]:
+def steps[T]() -> tuple[Callable[..., tuple[int, Rows[T], list[T]]], Callable[[Rows[T]], list[T]]]:
     """`gather` and `end_commit`, compiled if possible."""
     if not (IS_COMPILED and COMPILED.get()):
         return gather, end_commit

@@ -45,7 +45,7 @@ def load_voids(disk: Disk, directory: str, head: Head) -> list[Void]:
     try:
         version, *lines = disk.read_file(path).decode("ascii").splitlines()
         rows = [(bytes.fromhex(key), Void(*map(int, numbers))) for key, *numbers in map(str.split, lines)]
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         version = ""
     if version != _VERSION:
         raise CorruptionError(f"{path} is damaged")

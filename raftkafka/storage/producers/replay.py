@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.slices import sliced
@@ -23,11 +23,9 @@ from raftkafka.storage.segment.segments import Segments
 
 CHUNK_BYTES: Final = 256 << 10
 
-_T = TypeVar("_T")
-
 
 class InSlices(Protocol):
-    def __call__(self, work: Callable[[], _T], /) -> Awaitable[_T]: ...
+    def __call__[T](self, work: Callable[[], T], /) -> Awaitable[T]: ...
 
 
 def replay(segments: Segments, table: ProducerTable, end: int) -> None:

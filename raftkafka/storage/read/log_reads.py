@@ -72,7 +72,7 @@ class LogReads:
             changes = self._reader.changes
             try:
                 result = await self._reader.read_cold(offset, max_bytes=max_bytes, end=below, min_one=min_one)
-            except (StorageError, CorruptionError):
+            except StorageError, CorruptionError:
                 # If the log changed during the read, the error does not indicate a disk failure. A raised start counts
                 # too, because the epochs below it are forgotten before their segments go.
                 if changes == self._reader.changes and offset >= self._state.log_start_offset:

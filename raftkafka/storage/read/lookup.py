@@ -359,7 +359,7 @@ def records_from(segment: Segment, position: int, batch: StoredBatch, start: int
     content = _content(segment, position, batch)
     try:
         records = [(each.timestamp_ms, each.offset) for each in decode_records(content, check_crc=False)]
-    except (ApiError, CorruptionError):
+    except ApiError, CorruptionError:
         records = [(batch.max_timestamp, min(max(batch.base_offset, start), batch.last_offset))]
     for time_ms, offset in records:
         if offset >= start:

@@ -307,7 +307,7 @@ class _Recovery:
             if not segment.load_indexes():
                 return False
             rows = abort_index.read(self._disk, self._directory, self._names, segment.base_offset)
-        except (CorruptionError, FileError):
+        except CorruptionError, FileError:
             return False
         if described and (described.max_timestamp, described.aborted_crc) != (segment.max_timestamp, crc32c(rows)):
             return False

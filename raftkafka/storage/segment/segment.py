@@ -297,7 +297,7 @@ class Segment(SegmentEnd):
         try:
             index = OffsetIndex.decode(stored_in(self._disk, names[0]), log_bytes=self.size)
             time_index = TimeIndex.decode(stored_in(self._disk, names[1]))
-        except (CorruptionError, FileError):
+        except CorruptionError, FileError:
             return False
         if self.size and time_index.last is None:
             # The time index is torn or was written on a full disk. Using it would leave the segment without a

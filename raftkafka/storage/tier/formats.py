@@ -15,7 +15,7 @@ from collections.abc import Iterable, Sequence
 from itertools import pairwise
 from operator import attrgetter
 from struct import Struct
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from crc32c import crc32c
 
@@ -88,10 +88,7 @@ class Index(NamedTuple):
     """Every aborted transaction that overlaps the remote segment, so a read never looks into later ones (O6)."""
 
 
-_Row = TypeVar("_Row", Entry, Block)
-
-
-def after(rows: Sequence[_Row], offset: int) -> Iterable[_Row]:
+def after[Row: (Entry, Block)](rows: Sequence[Row], offset: int) -> Iterable[Row]:
     """The rows that end after `offset`. It copies none, because most callers need only the first."""
     first = bisect_right(rows, offset, key=_END)
     return map(rows.__getitem__, range(first, len(rows)))

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.model.api import Request, requests
 from raftkafka.model.api.facts import ServedBy
 from raftkafka.model.errors import ErrorCode
 from raftkafka.testing.errors import ClusterError
-
-_T = TypeVar("_T")
 
 ErrorName = str | int | type[Exception]
 """Kafka's name or number of an error code, or its exception class in kafka-python or aiokafka."""
@@ -50,7 +48,7 @@ def error_named(error: ErrorName) -> ErrorCode:
     return code
 
 
-def _by_name(kind: str, name: str, known: Mapping[str, _T]) -> _T:
+def _by_name[T](kind: str, name: str, known: Mapping[str, T]) -> T:
     spellings = {_letters(each): each for each in known}
     if _letters(name) in spellings:
         return known[spellings[_letters(name)]]

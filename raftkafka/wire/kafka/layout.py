@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 from struct import calcsize
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from raftkafka.model.encoding.kafka_types import UUID_BYTES, Reader, Writer
 from raftkafka.model.errors import ErrorCode
@@ -65,7 +65,7 @@ class Nested:
     is_nullable: bool = False
 
 
-Kind: TypeAlias = Fixed | Sized | Array | Nested
+type Kind = Fixed | Sized | Array | Nested
 
 INT8: Final = Fixed(code="b")
 INT16: Final = Fixed(code="h")

@@ -64,7 +64,7 @@ class CommitReader:
             if version != self.version or not frame.startswith(self._head):
                 self._read_head(frame, version)
             topics, pieces = self._read_topics(frame)
-        except (_UnusualError, error, IndexError, UnicodeDecodeError):
+        except _UnusualError, error, IndexError, UnicodeDecodeError:
             return None
         return size, topics, (version, correlation_id, pieces)
 

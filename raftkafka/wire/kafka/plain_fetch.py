@@ -52,7 +52,7 @@ def read(view: memoryview, client_id: str) -> PlainFetch | None:
     """None unless `view` is exactly one plain frame of a consumer with this id."""
     try:
         return _read(bytes(view), client_id)
-    except (_UnusualError, error, IndexError, UnicodeDecodeError):
+    except _UnusualError, error, IndexError, UnicodeDecodeError:
         return None
 
 

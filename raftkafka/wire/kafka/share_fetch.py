@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from struct import Struct
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.model.api.share_fetch import (
     BATCH_OPTIMIZED,
@@ -33,7 +33,6 @@ LOW: Final = 1
 HIGH: Final = 2
 RENEW_FROM: Final = 2
 
-_Row = TypeVar("_Row", ShareFetchPartitionResponse, ShareAcknowledgePartitionResponse)
 
 _LIMITS: Final = Struct(">iiiii4x")  # session epoch, longest wait, least and most bytes, most records; no batch size
 _RANGE: Final = Struct(">qq")
@@ -155,9 +154,11 @@ def write_acknowledge(response: ShareAcknowledgeResponse, version: int, addresse
     return [b"".join([*pieces, _tail(response, addresses)])]
 
 
-def _by_topic(rows: Sequence[_Row]) -> list[tuple[TopicId, list[_Row]]]:
+def _by_topic[Row: (ShareFetchPartitionResponse, ShareAcknowledgePartitionResponse)](
+    rows: Sequence[Row],
+) -> list[tuple[TopicId, list[Row]]]:
     """Clients key the topics of a response by their ids, so each must appear once."""
-    topics: dict[TopicId, list[_Row]] = {}
+    topics: dict[TopicId, list[Row]] = {}
     for each in sliced_sparsely(rows):
         topics.setdefault(each.topic_id, []).append(each)
     return list(topics.items())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.model.encoding import cbor
 from raftkafka.model.encoding.cbor_stream import array_head
@@ -17,11 +17,10 @@ COPY_MAX_BYTES: Final = 256 << 10
 """Larger parts are sent as they are, so a thousand responses hold one copy of the topics."""
 
 _FRAME: Final = struct.Struct(">II")
-_T = TypeVar("_T")
 
 
-def packed_array(
-    values: Sequence[_T], pack: Callable[[_T], bytes], head_of: Callable[[int], bytes] = array_head
+def packed_array[T](
+    values: Sequence[T], pack: Callable[[T], bytes], head_of: Callable[[int], bytes] = array_head
 ) -> list[bytes]:
     """The parts of a CBOR array. May pause."""
     head = head_of(len(values))

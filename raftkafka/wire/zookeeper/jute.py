@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.slices import sliced_sparsely
@@ -18,7 +18,6 @@ from raftkafka.model.slices import sliced_sparsely
 INT32: Final = struct.Struct(">i")
 INT64: Final = struct.Struct(">q")
 NULL: Final = INT32.pack(-1)
-_T = TypeVar("_T")
 
 
 class MarshallingError(ProtocolError):
@@ -96,7 +95,7 @@ class Reader:
             raise MarshallingError("a path is null")
         return str(buffer, "utf-8", "replace")
 
-    def vector(self, element: Callable[[Reader], _T], *, element_min_bytes: int) -> tuple[_T, ...]:
+    def vector[T](self, element: Callable[[Reader], T], *, element_min_bytes: int) -> tuple[T, ...]:
         """`element_min_bytes` is the smallest element size. A count that cannot fit is rejected up front."""
         count = self.int32()
         if count < -1 or count * element_min_bytes > self.left:
@@ -120,7 +119,7 @@ def string(value: str) -> bytes:
     return INT32.pack(len(encoded)) + encoded
 
 
-def vector(values: Sequence[_T], element: Callable[[_T], bytes]) -> bytes:
+def vector[T](values: Sequence[T], element: Callable[[T], bytes]) -> bytes:
     return INT32.pack(len(values)) + b"".join([element(value) for value in sliced_sparsely(values)])
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from enum import IntEnum
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.model.zookeeper.events import AddWatchMode, WatcherType
 from raftkafka.model.zookeeper.requests import AddWatch, CheckWatches, Done, RemoveWatches, SetWatches
@@ -12,10 +12,8 @@ from raftkafka.wire.zookeeper.jute import INT32, INT64, MarshallingError, Reader
 from raftkafka.wire.zookeeper.op_codes import OpCode
 from raftkafka.wire.zookeeper.rows import Row
 
-_Kind = TypeVar("_Kind", bound=IntEnum)
 
-
-def _kind(reader: Reader, kinds: type[_Kind]) -> _Kind:
+def _kind[Kind: IntEnum](reader: Reader, kinds: type[Kind]) -> Kind:
     number = reader.int32()
     try:
         return kinds(number)

@@ -54,7 +54,6 @@ def _run(tree: Path, files: Sequence[str], elsewhere: set[str]) -> list[str]:
         return ["no file is selected"]
     saved = tree.parent / "outcomes.json"
     command = [sys.executable, "-m", "pytest", "-c", PYTEST_SETTINGS, "-p", PLUGIN, f"--outcomes={saved}"]
-    # The other styles parse the source, which crashes early releases of Python 3.11 if a collection logs a traceback.
     command += ["--continue-on-collection-errors", "--tb=native", f"--timeout={_TIMEOUT_S}"]
     # The old tests sign their tokens in a way that PyJWT has deprecated since.
     command += ["-W", "ignore:Passing a key that is not a jwt.Key"]

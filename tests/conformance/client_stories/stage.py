@@ -7,7 +7,7 @@ import hashlib
 import threading
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer
 from confluent_kafka import TopicPartition as Position
@@ -32,8 +32,6 @@ PATIENCE_S: Final = 180
 RECORD_BYTES_MAX: Final = 2_000_000
 BUSY_RECORDS_MAX: Final = 200
 """Otherwise a slow machine would get more work."""
-
-T = TypeVar("T")
 
 
 class Record(NamedTuple):
@@ -175,7 +173,7 @@ class Stage:
         _until_done(lambda: set(self._admin.alter_group_offsets(group, offsets).values()) == {errors.NoError})
 
 
-def _until_done(call: Callable[[], T]) -> T:
+def _until_done[T](call: Callable[[], T]) -> T:
     """The first true result of an admin call. Brokers refuse calls while they start or learn of a change."""
     outcomes: list[object] = []
 

@@ -107,7 +107,7 @@ class Container:
         try:
             connection.request("GET", wanted["path"])
             return 200 <= connection.getresponse().status < 400
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
         finally:
             connection.close()

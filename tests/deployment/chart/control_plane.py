@@ -114,7 +114,7 @@ def start_control_plane(directory: Path) -> Api:
         try:
             api = Api(authority, token)
             return api if api.get("/apis/rbac.authorization.k8s.io/v1/clusterroles/view") else None
-        except (OSError, AssertionError):
+        except OSError, AssertionError:
             return None
 
     api: Api = wait_until(answers, "the API server", timeout_s=PATIENCE_S, poll_s=POLL_S)

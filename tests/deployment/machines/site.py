@@ -12,7 +12,7 @@ import sys
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Final, Self, TypeVar
+from typing import Final, Self
 
 from tests.deployment.machines import logins
 from tests.deployment.systemd.machine import Machine, MachineError
@@ -25,15 +25,13 @@ ADMIN: Final = "workstation.corp.example.com"
 COMMAND_S: Final = 900.0
 """Longer than the waits in the manual's commands, which then report their own reason."""
 
-Item = TypeVar("Item")
-
 
 def host_name(node: int) -> str:
     """It is as long as the names in a company are."""
     return f"kafka-prod-0{node}.eu-central-1.corp.example.com"
 
 
-def side_by_side(action: Callable[[Item], object], items: Iterable[Item]) -> None:
+def side_by_side[Item](action: Callable[[Item], object], items: Iterable[Item]) -> None:
     with ThreadPoolExecutor() as pool:
         list(pool.map(action, items))
 

@@ -24,7 +24,7 @@ with cluster(1) as [node]:
 def running(process: Path) -> bytes:
     try:
         return (process / "cmdline").read_bytes()
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return b""
 
 

@@ -445,7 +445,7 @@ async def test_a_thousand_streams_are_too_many(single: Cluster) -> None:
             writer.write(request)
             head = await asyncio.wait_for(reader.readuntil(b"\r\n"), PATIENCE_S)
             status = int(head.split(b" ")[1])
-        except (OSError, asyncio.IncompleteReadError):
+        except OSError, asyncio.IncompleteReadError:
             status = 0
         answers[status] = answers.get(status, 0) + 1
 

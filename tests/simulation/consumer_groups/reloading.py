@@ -100,7 +100,7 @@ async def _read(shard: GroupShard) -> list[Entry] | None:
                 read = read or await log.reads.read_cold(offset, max_bytes=1 << 20, end=end)
                 entries += entries_of(bytes(read.records))
                 offset = read.next_offset if read.next_offset > offset else end
-    except (RaftKafkaError, TimeoutError, DeadProcessError):
+    except RaftKafkaError, TimeoutError, DeadProcessError:
         return None  # a damaged disk, or the node has died
     return entries if log.log_end_offset == end and shard.log.is_led else None
 

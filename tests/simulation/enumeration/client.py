@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from raftkafka.client.connection.connection import Connection
 from raftkafka.model.api import Request
@@ -29,8 +29,6 @@ TIMEOUT_MS: Final = 1_000
 TRANSACTIONAL_ID: Final = "writer"
 VALUE_BYTES: Final = 350
 """Two such records fill a segment of the smallest size."""
-
-_T = TypeVar("_T")
 
 
 class UnavailableError(Exception):
@@ -80,13 +78,13 @@ class Client:
             connection = await Connection.open(host, 9092, client_id="enumeration", connect_timeout_s=1.0)
         try:
             response = await connection.request(request, timeout_s=1.5 * TIMEOUT_MS / 1000)
-        except (RaftKafkaError, asyncio.CancelledError):
+        except RaftKafkaError, asyncio.CancelledError:
             connection.abort()
             raise
         self._connections[node_id] = connection
         return response
 
-    async def retry(self, attempt: Callable[[], Awaitable[_T]]) -> _T:
+    async def retry[T](self, attempt: Callable[[], Awaitable[T]]) -> T:
         """Raises UnavailableError."""
         deadline, pause_s = self.world.loop.now + self.patience_s, 0.05
         while True:

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field, replace
 from random import Random
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from raftkafka.client import Admin
 from raftkafka.model.api.links import MirrorState
@@ -37,8 +37,6 @@ SCRATCH: Final = "scratch"
 FRAIL: Final = "frail"
 """It has two replicas, needs one, and gets an unclean election."""
 WEEK_MS: Final = 7 * 24 * 3_600_000
-
-_Result = TypeVar("_Result")
 
 
 class Plot(NamedTuple):
@@ -161,7 +159,7 @@ def admin_of(world: World, random: Random) -> Admin:
     return Admin(world.bootstrap, random=random, default_api_timeout_ms=2_000, connect_timeout_ms=500)
 
 
-async def insist(call: Callable[[], Awaitable[_Result]], *enough: ErrorCode) -> _Result | None:
+async def insist[Result](call: Callable[[], Awaitable[Result]], *enough: ErrorCode) -> Result | None:
     """Repeat a call until it succeeds, or fails with one of the errors `enough`."""
     while True:
         try:

@@ -108,7 +108,7 @@ async def _transact(client: Client, number: int, *, offset: bool = False) -> Non
     client.partitions = len(places_of(client.world, LEDGER))
     try:
         await client.run(number, commits=random.random() < 0.65, writes=random.randint(1, 3), offset=offset)
-    except (FencedError, GaveUpError, AbortableError):
+    except FencedError, GaveUpError, AbortableError:
         client.producer = (-1, -1)
         await client.init()
 

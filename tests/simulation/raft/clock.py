@@ -105,5 +105,5 @@ class SimLoop(asyncio.BaseEventLoop):
             task._log_destroy_pending = False  # type: ignore[attr-defined]
             try:
                 coroutine.close()  # type: ignore[union-attr]
-            except (RuntimeError, StorageError, ValueError):
+            except RuntimeError, StorageError, ValueError:
                 continue

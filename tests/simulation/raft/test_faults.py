@@ -40,7 +40,7 @@ async def client(world: World, random: Random, name: int) -> None:
                 world.acknowledged[command] = index
             except NotLeaderError:
                 world.refused.add(command)
-            except (OutcomeUnknownError, TimeoutError):
+            except OutcomeUnknownError, TimeoutError:
                 pass
         await asyncio.sleep(random.choice([0.001, 0.01, 0.05]))
 

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from random import Random
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.client import Admin
@@ -24,8 +24,6 @@ from tests.simulation.world import World
 
 TARGET: Final = "mails"
 SCHEDULE: Final = "later"
-
-_T = TypeVar("_T")
 
 
 class HostClock:
@@ -65,7 +63,7 @@ class Site:
     def replicas(self, name: str) -> list[Partition]:
         return [each for node in self.world.nodes.values() for each in node.partitions() if each.topic == name]
 
-    async def administer(self, call: Callable[[Admin], Awaitable[_T]], *enough: ErrorCode) -> _T | None:
+    async def administer[T](self, call: Callable[[Admin], Awaitable[T]], *enough: ErrorCode) -> T | None:
         """Repeat until `call` returns, or fails with one of the errors `enough`. Raises StuckError."""
         deadline = self.world.loop.now + 2 * HEAL_S
         while True:

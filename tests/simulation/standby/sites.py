@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field
 from random import Random
-from typing import Final, NamedTuple, NoReturn, TypeVar
+from typing import Final, NamedTuple, NoReturn
 
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.errors import RaftKafkaError
@@ -31,8 +31,6 @@ STEP_S: Final = 60.0
 """L10: without faults, each step of a run ends within this time."""
 CALL_S: Final = 12.0
 """The operator interrupts a command that takes longer."""
-
-_Result = TypeVar("_Result")
 
 
 class Plot(NamedTuple):
@@ -179,7 +177,7 @@ class Sites:
         self.history.behind.append(f"{step} does not end within {STEP_S:g} s without faults {details}")
         raise StuckError(step) from None
 
-    async def attempt(self, call: Awaitable[_Result]) -> _Result | None:
+    async def attempt[Result](self, call: Awaitable[Result]) -> Result | None:
         """None if the call fails."""
         try:
             async with asyncio.timeout(CALL_S):
@@ -188,7 +186,7 @@ class Sites:
             self.east.world.tell(f"the operator gets {error!r}")
             return None
 
-    async def insist(self, call: Callable[[], Awaitable[_Result | None]]) -> _Result:
+    async def insist[Result](self, call: Callable[[], Awaitable[Result | None]]) -> Result:
         """Repeat a call until it has a result."""
         while (result := await self.attempt(call())) is None:
             await asyncio.sleep(0.5)

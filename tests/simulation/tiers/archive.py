@@ -107,7 +107,7 @@ class Archive(Feature):
                 if client.producer[0] < 0:
                     await client.init()
                 await client.run(number, commits=random.random() < 0.5, writes=random.randint(1, 4), offset=False)
-            except (FencedError, GaveUpError, AbortableError):
+            except FencedError, GaveUpError, AbortableError:
                 client.producer = (-1, -1)
             await asyncio.sleep(random.uniform(0, 0.6))
 

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextvars import Context
 from dataclasses import dataclass
 from random import Random
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from raftkafka.ports.object_store import BadObjectError, Content, StoreError, Versioned
 
@@ -17,8 +17,6 @@ if TYPE_CHECKING:
 
 LATE_S: Final = 3.0
 """A write that has failed takes effect within this time, or never."""
-
-_T = TypeVar("_T")
 
 
 @dataclass(kw_only=True)
@@ -87,8 +85,8 @@ class SimStore:
     def describe(self, name: str) -> str:
         return f"sim://{name}"
 
-    async def _request(self, effect: Callable[[], _T], *, writes: bool = False) -> _T:
-        bucket, results = self._bucket, list[_T]()
+    async def _request[T](self, effect: Callable[[], T], *, writes: bool = False) -> T:
+        bucket, results = self._bucket, list[T]()
         random, weather, loop = bucket.random, bucket.weather, bucket.world.loop
         there_s, back_s = (random.uniform(0.1, 0.9) * weather.latency_s for _ in range(2))
         fails = self._host in bucket.cut_off or random.random() < weather.errors

@@ -219,7 +219,7 @@ class Client:
         except FencedError:
             self._note(number, Outcome.ABORTED, sent, self.world.loop.now, offset=offset)
             raise
-        except (AbortableError, GaveUpError):
+        except AbortableError, GaveUpError:
             commits = False
         await self._end(number, sent, commits=commits, offset=offset)
 

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable
 from itertools import count
 from random import Random
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from raftkafka.client import Admin, NewTopic, TopicPartition
 from raftkafka.model.api import Request
@@ -22,8 +22,6 @@ from tests.simulation.world import SimNode, World
 
 ABSENCES: Final = ("stop", "kill", "power", "isolate", "pause")
 PATIENCE_S: Final = 30.0
-
-_T = TypeVar("_T")
 
 
 class Site:
@@ -58,7 +56,7 @@ class Site:
 
     # Requests
 
-    async def insist(self, what: object, attempt: Callable[[], Awaitable[_T]], *enough: ErrorCode) -> _T | None:
+    async def insist[T](self, what: object, attempt: Callable[[], Awaitable[T]], *enough: ErrorCode) -> T | None:
         """Repeat until `attempt` returns, or fails with one of the errors `enough`. Raises StuckError."""
         deadline = self.world.loop.now + PATIENCE_S
         while True:
@@ -99,7 +97,7 @@ class Site:
         servers = [f"{each.host}:9092" for each in self.present]
         return Admin(servers, random=self.new_random(), default_api_timeout_ms=timeout_ms, connect_timeout_ms=200)
 
-    async def administer(self, what: str, call: Callable[[Admin], Awaitable[_T]], *enough: ErrorCode) -> _T | None:
+    async def administer[T](self, what: str, call: Callable[[Admin], Awaitable[T]], *enough: ErrorCode) -> T | None:
         async with self.admin() as admin:
             return await self.insist(what, lambda: call(admin), *enough)
 

@@ -13,7 +13,7 @@ import subprocess
 from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Protocol
 
 from tests.support.kafka_clients import Client, compiled, java, python
 
@@ -28,9 +28,6 @@ class Judge(Protocol):
     story: list[str]
 
     def apply(self, line: str) -> None: ...
-
-
-_J = TypeVar("_J", bound=Judge)
 
 
 class Ledger:
@@ -118,10 +115,10 @@ class Program:
         self._process.stdin.write(" ".join(words).encode() + b"\n")
 
 
-class Members(Generic[_J]):
+class Members[J: Judge]:
     """The programs that share a ledger. Their groups must read different topics."""
 
-    def __init__(self, bootstrap: str, events: Path, ledger: _J) -> None:
+    def __init__(self, bootstrap: str, events: Path, ledger: J) -> None:
         self._bootstrap = bootstrap
         self._events = events
         self._position = 0
@@ -133,7 +130,7 @@ class Members(Generic[_J]):
         self._programs.append(Program(client, self._bootstrap, self._events))
         return self._programs[-1]
 
-    def ledger(self) -> _J:
+    def ledger(self) -> J:
         """The ledger, after it has judged all new lines."""
         with self._events.open("rb") as events:
             events.seek(self._position)
@@ -145,7 +142,7 @@ class Members(Generic[_J]):
         return self._ledger
 
     @contextlib.contextmanager
-    def running(self) -> Iterator[Members[_J]]:
+    def running(self) -> Iterator[Members[J]]:
         """Kills the programs on exit. A failure gets the members' last reports as a note."""
         try:
             yield self

@@ -115,7 +115,7 @@ def as_the_library_writes(name: bytes) -> str | None:
         if _ESCAPES_A_BLANK_TWICE and any(each.value == " " for each in parsed):
             return None
         return parsed.rfc4514_string()
-    except (ValueError, TypeError, KeyError):
+    except ValueError, TypeError, KeyError:
         return None
 
 

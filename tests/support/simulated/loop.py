@@ -199,7 +199,7 @@ class SimLoop(asyncio.BaseEventLoop):
                     continue
             try:
                 context.run(handle._callback, *handle._args)
-            except (SystemExit, KeyboardInterrupt):
+            except SystemExit, KeyboardInterrupt:
                 raise
             except BaseException as error:  # noqa: BLE001 - as in asyncio: one callback does not stop the others
                 self.call_exception_handler(
@@ -210,7 +210,7 @@ class SimLoop(asyncio.BaseEventLoop):
         """Run `callback` now, inside another callback, as if it had its own handle."""
         try:
             context.run(callback)
-        except (SystemExit, KeyboardInterrupt):
+        except SystemExit, KeyboardInterrupt:
             raise
         except BaseException as error:  # noqa: BLE001 - as above
             handle = Soon(callback, (), self, context)

@@ -53,7 +53,7 @@ async def visit(settings):
             try:
                 with context.wrap_socket(plain, session=session) as link:
                     return (link.session, link.session_reused) if link.recv(1) else None
-            except (ssl.SSLError, ConnectionError):
+            except ssl.SSLError, ConnectionError:
                 return None
 
     yield lambda context, session=None: asyncio.to_thread(connect, context, session)

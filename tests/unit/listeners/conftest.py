@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 
 import pytest
-import uvloop
 
 from raftkafka.adapters.workers.sender import SENDER
 from raftkafka.broker.responses.pending import adapted
@@ -21,15 +19,6 @@ from tests.support.plugins.loops import defer, pytest_asyncio_loop_factories  # 
 
 def pytest_itemcollected(item):
     defer(item, on="asyncio", to=pytest.mark.long)
-
-
-@pytest.fixture
-async def backpressure() -> None:
-    """In early releases of Python 3.12 and 3.13, asyncio's `writelines` never pauses the protocol."""
-    writelines = vars(asyncio.selector_events._SelectorSocketTransport).get("writelines")
-    is_broken = writelines is not None and "_maybe_pause_protocol" not in writelines.__code__.co_names
-    if is_broken and not isinstance(asyncio.get_running_loop(), uvloop.Loop):
-        pytest.xfail("asyncio of this Python ignores the write buffer limit in writelines")
 
 
 class CountingProbe(NullProbe):

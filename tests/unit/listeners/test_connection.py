@@ -171,7 +171,6 @@ async def connect_again(connection: Connection) -> Connection:
 
 
 @pytest.mark.long
-@pytest.mark.usefixtures("backpressure")
 async def test_who_does_not_read_is_not_answered_without_end(serve):
     asked = 0
     payload = bytes(1 << 20)

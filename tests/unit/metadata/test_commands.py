@@ -86,7 +86,7 @@ def test_damage_is_an_error_of_ours_or_another_entry(any_command, noise, positio
     damaged = entry[:position] + noise + entry[position + len(noise) :]
     try:
         decode(damaged)
-    except (CorruptionError, UnknownCommandError):
+    except CorruptionError, UnknownCommandError:
         return
 
 

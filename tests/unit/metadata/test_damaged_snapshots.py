@@ -46,7 +46,7 @@ def written() -> bytes:
 def clear(data: bytes) -> None:
     try:
         image = snapshot.decode(data)
-    except (CorruptionError, UnknownCommandError):
+    except CorruptionError, UnknownCommandError:
         return
     assert snapshot.decode(snapshot.encode(image)) == image
 

@@ -51,7 +51,7 @@ def both_read(section: bytes | bytearray, count: int, last_delta: int, append_ti
         if count > len(section) // 7:
             raise ValueError("as the callers of walk ask first")
         columns = walk(bytes(section), 0, len(section), header)
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         assert got is None
         assert values is None
         return

@@ -30,11 +30,9 @@ def test_only_a_changed_requirement_outdates_the_lock():
     assert header(project) != before
 
 
-@pytest.mark.parametrize("python", ["3.11", "3.12", "3.13", "3.14", "3.15"])
-def test_each_requirement_has_one_pin_that_satisfies_it(python):
+def test_each_requirement_has_one_pin_that_satisfies_it():
     def applies(requirement):
-        environment = {"python_version": python, "python_full_version": f"{python}.0"}
-        return requirement.marker is None or requirement.marker.evaluate(environment)
+        return requirement.marker is None or requirement.marker.evaluate()
 
     pins = [(Requirement(pin), sets.split()) for pin, sets in (line.split("  # ") for line in lines(LOCK))]
     for name, requirements in requirement_sets(read_project()).items():

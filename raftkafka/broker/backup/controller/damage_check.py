@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, field
 from itertools import chain
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from raftkafka.broker.backup.downloads import downloaded
 from raftkafka.broker.backup.reader import BackupReader, piece_of
@@ -26,8 +26,6 @@ from raftkafka.ports.object_store import BadObjectError, StoreError
 from raftkafka.storage.backup.names import PointId
 from raftkafka.storage.backup.points import NO_TRAIL, Trails
 from raftkafka.storage.backup.trail import ROW, Trail, overlap
-
-_T = TypeVar("_T")
 
 
 @dataclass(slots=True, kw_only=True)
@@ -158,7 +156,7 @@ class DamageCheck:
             found.add(damage)
         return found
 
-    async def _find_damaged(self, wanted: Sequence[tuple[_T, Piece]]) -> list[tuple[_T, Piece, str]]:
+    async def _find_damaged[T](self, wanted: Sequence[tuple[T, Piece]]) -> list[tuple[T, Piece, str]]:
         """Download these labelled byte ranges, and return the damaged ones, each with a sentence on its object."""
         damaged = []
         async with aclosing(downloaded(self._reader, wanted)) as arriving:

@@ -46,7 +46,7 @@ async def notes(reader: BackupReader, backup: Catalog, chosen: Point, request: R
                 found = await in_slices(_records_below, point, starts, request.topic)
                 if found:
                     return [f"{_DELETED}; --at {time_of(point_id)} has {some(found, NAMES_MAX)}"]
-    except (StoreError, TimeoutError):
+    except StoreError, TimeoutError:
         return [f"{_DELETED}; earlier points may have them, and rk backup list --all shows their times"]
     return []
 

@@ -10,7 +10,7 @@ from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.jobs import runner
 from raftkafka.broker.requests.services import Services
 from raftkafka.metadata.image import Image
-from raftkafka.model.api import Request, ResponseT_co
+from raftkafka.model.api import Request, Response
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_NODE, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced
@@ -25,15 +25,15 @@ PROGRESS_S: Final = 5.0
 """How often a wait for a throttled leader restarts the runner's alarm."""
 
 
-async def ask(
+async def ask[Reply: Response](
     context: ControllerContext,
     node_id: NodeId,
-    request: Request[ResponseT_co],
+    request: Request[Reply],
     *,
     purpose: str,
     timeout_s: float = STEP_TIMEOUT_S,
     throttled_s: float = 0.0,
-) -> ResponseT_co:
+) -> Reply:
     """Send a request to a node, and return its response. Each `purpose` has its own connection.
 
     `throttled_s` is how long the node's rate limit may hold the response back. That much of the wait is no stall.

@@ -151,7 +151,7 @@ class Restorer:
         report = _final_report(self.restore.report, positions, is_point_complete=is_complete, refused_groups=refused)
         try:
             await self._finish(reader, prefix, point, fills, report)
-        except (ApiError, StoreError):
+        except ApiError, StoreError:
             self._is_last_step_failing = True
             raise
 

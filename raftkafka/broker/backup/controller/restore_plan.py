@@ -156,7 +156,7 @@ async def _compare_with_partial(
         return []
     try:
         partial, _ = await _find_point(context, reader, backup, replace(request, allows_partial=True))
-    except (ApiError, BadObjectError):
+    except ApiError, BadObjectError:
         hint = _hint_at_partial_point(backup, complete.id, request.at_ms)
         return [] if hint is None else [hint]
     if partial.id.is_complete or partial.id == complete.id:

@@ -170,7 +170,7 @@ class Probes:
         for key in remaining:
             try:
                 self.first_times[key] = await self._first_time(key)
-            except (BadObjectError, CorruptionError):
+            except BadObjectError, CorruptionError:
                 self.first_times[key] = None
 
     async def _first_time(self, key: TopicIdPartition) -> int:

@@ -7,7 +7,7 @@ from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, Final, TypeVar, get_args
+from typing import Any, Final, get_args
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.controller.queue import Decide
@@ -35,8 +35,6 @@ FIRST_TOPICS_S: Final = 5.0
 FIRST_ACLS_S: Final = 2.0
 MESSAGE_CHARS_MAX: Final = 30_000
 """An error message must fit into a string of the protocol."""
-
-_T = TypeVar("_T")
 
 
 class Links(Service):
@@ -214,7 +212,7 @@ class Links(Service):
             name=name, settings=settings, sealed_access=sealed, security_protocol=protocol, source_cluster_id=""
         )
 
-    async def _survey(self, link: Link, step: Callable[[Survey], Awaitable[_T]]) -> _T:
+    async def _survey[T](self, link: Link, step: Callable[[Survey], Awaitable[T]]) -> T:
         """Examine a source through a controller of its own, which is never started and so changes nothing."""
         # A node's first link has just imported the cipher, and now imports RE2. Each gets a turn of its own.
         await sleep(0)

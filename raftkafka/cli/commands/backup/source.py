@@ -7,14 +7,15 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import click
 
 from raftkafka._input_files import SECRETS, SETTINGS, Limit, read_bounded
-from raftkafka.cli.options import Command, cluster_options
+from raftkafka.cli.options import cluster_options
 from raftkafka.model.api.backup import BackupSource, StoreAccess
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.settings.bucket_host import with_placeholder
@@ -52,7 +53,7 @@ _cluster_option: Final = click.option(
 )
 
 
-def source_options(command: Command) -> Command:
+def source_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Give a command the arguments of `source_of`, and `cluster_options`."""
     return _url_option(_path_option(_cluster_option(cluster_options(command))))
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -19,12 +19,11 @@ if TYPE_CHECKING:
     from raftkafka.model.api.configs import DescribedConfig
     from raftkafka.model.api.quotas import DescribedQuota
 
-Command = TypeVar("Command", bound=Callable[..., Any])
 
 SOURCES: Final = {1: "topic", 2: "broker", 3: "all brokers", 4: "file", 5: "default", 6: "logger", 8: "group"}
 
 
-def _target_options(command: Command) -> Command:
+def _target_options[Command: Callable[..., Any]](command: Command) -> Command:
     for option in (
         click.option("--default-ip", is_flag=True, help="The default quota of addresses."),
         click.option("--ip", metavar="ADDRESS", help="The quota of an address: connection_creation_rate, per second."),

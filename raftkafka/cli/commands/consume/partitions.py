@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from itertools import groupby
 from operator import itemgetter
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.cli.admin import admin_of
 from raftkafka.cli.commands.consume.formats import Form, Lines, value_line, values
@@ -33,7 +33,6 @@ _TOPIC_WAIT_S: Final = 1.0
 """How long to wait for a new topic to reach the broker's metadata."""
 _RECORDS_PER_POLL: Final = 5_000
 
-_Item = TypeVar("_Item")
 Write = Callable[[bytes], Awaitable[None]]
 
 
@@ -97,7 +96,7 @@ class Reading:
     def _values_suffice(self) -> bool:
         return self.form is value_line and self.decoded is None
 
-    def _counted(self, items: list[_Item]) -> list[_Item]:
+    def _counted[Item](self, items: list[Item]) -> list[Item]:
         """The items that may still be written, which count as written."""
         if self.max_messages is not None:
             items = items[: self.max_messages]

@@ -55,7 +55,7 @@ def demo(log: Path | None, lines: int, directory: Path, keep: bool, hold: bool) 
     try:
         equal = Demonstration(directory=here, story=story, hold=hold).run(wanted)
         leave = keep or not equal
-    except (KeyboardInterrupt, BrokenPipeError):
+    except KeyboardInterrupt, BrokenPipeError:
         leave = keep
         raise
     finally:

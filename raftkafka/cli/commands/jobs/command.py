@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
 from raftkafka.cli.admin import ask
-from raftkafka.cli.options import Command, cluster_options
+from raftkafka.cli.options import cluster_options
 from raftkafka.cli.questions import confirm_deletion, yes_option
 from raftkafka.model.api.schedules import LISTED_MAX
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -29,7 +30,7 @@ def _topic(context: click.Context, parameter: click.Parameter, queue: str | None
         raise click.BadParameter(str(error)) from None
 
 
-def _queue_options(command: Command) -> Command:
+def _queue_options[Command: Callable[..., Any]](command: Command) -> Command:
     queue = click.option("--queue", metavar="QUEUE", callback=_topic, help="Look only in this queue.")
     group = click.option("--group", metavar="GROUP", help="The workers' group, if not the one that the queue names.")
     return queue(group(command))

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 import click
-
-from raftkafka.cli.options import Command
 
 if TYPE_CHECKING:
     from raftkafka.model.api.links import DescribedLink, LinkSettings, SourceAccess
@@ -24,7 +22,7 @@ throttle_option: Final = click.option(
 )
 
 
-def source_options(command: Command) -> Command:
+def source_options[Command: Callable[..., Any]](command: Command) -> Command:
     """The arguments of `Source`. Apart from the first two, they are named like the fields of `LinkSettings`."""
 
     def patterns(option: str, name: str, text: str) -> Any:

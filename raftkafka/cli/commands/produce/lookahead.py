@@ -38,7 +38,7 @@ async def _read_from(position: int) -> AsyncIterator[bytes]:
         yield chunk
 
 
-async def held_back(groups: Groups, examine: Examine) -> AsyncGenerator[list[bytes], None]:
+async def held_back(groups: Groups, examine: Examine) -> AsyncGenerator[list[bytes]]:
     """The same groups. The first is passed on once all are examined, the input pauses, or a limit is reached."""
     now = asyncio.get_running_loop().time
     held: deque[list[bytes]] = deque()

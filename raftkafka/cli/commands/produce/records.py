@@ -175,7 +175,7 @@ def _bytes(document: dict[str, Any], name: str) -> bytes | None:
             raise ValueError(f'choose one of "{name}" and "{name}_base64"')
         try:
             return b64decode(encoded, validate=True)
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             raise ValueError(f'"{name}_base64" is not base64') from None
     if name not in document and f"{name}_decoded" in document:
         raise ValueError(f'"{name}_decoded" needs a subject')

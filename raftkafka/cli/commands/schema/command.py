@@ -12,7 +12,7 @@ import click
 from raftkafka.cli.admin import ask as ask_admin
 from raftkafka.cli.commands.schema.documents import path_of, request_of, split_version
 from raftkafka.cli.commands.schema.levels import LEVELS, Call, config_path, read_level, reset_level
-from raftkafka.cli.options import Command, bootstrap_option, cluster_options, timeout_option
+from raftkafka.cli.options import bootstrap_option, cluster_options, timeout_option
 from raftkafka.cli.questions import confirm_deletion, has_yes, will_ask, yes_option
 from raftkafka.cli.schema_access import registry_of
 from raftkafka.terminal.output import as_json, line, say, table
@@ -23,7 +23,7 @@ def schema() -> None:
     """Manage the schemas in the schema registry."""
 
 
-def _schema_options(command: Command) -> Command:
+def _schema_options[Command: Callable[..., Any]](command: Command) -> Command:
     kinds = click.Choice(("avro", "protobuf", "json"), case_sensitive=False)
     for add in (
         click.option("--reference", metavar="NAME=SUBJECT/VERSION", multiple=True, help="An import; repeatable."),

@@ -5,16 +5,12 @@ from __future__ import annotations
 from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import field
 from enum import Enum, IntEnum, auto
-from typing import Any, Final, TypeVar, assert_never
+from typing import Any, Final, assert_never
 
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.frozen import frozen, mutable
 from raftkafka.operations.cluster_file.contents import Mistake
 from raftkafka.operations.cluster_file.scope import WHOLE_CLUSTER, Item, Scope
-
-_Item = TypeVar("_Item", bound=Item)
-_Key = TypeVar("_Key")
-_Value = TypeVar("_Value")
 
 
 class Step(IntEnum):
@@ -121,7 +117,7 @@ class Plan:
     def add_conflict(self, line: int, text: str) -> None:
         (self.conflicts if self.only_compares else self.mistakes).append(Mistake(line, text))
 
-    def unlisted(self, section: str, existing: Iterable[_Item], wanted: Container[_Item]) -> list[_Item]:
+    def unlisted[ItemT: Item](self, section: str, existing: Iterable[ItemT], wanted: Container[ItemT]) -> list[ItemT]:
         """The items that the file could list, and does not."""
         return self.scope.among(section, [each for each in existing if each not in wanted])
 
@@ -132,7 +128,7 @@ class Plan:
         else:
             self.changes.append(change)
 
-    def resulting(self, present: Mapping[_Key, _Value], listed: Mapping[_Key, _Value]) -> Mapping[_Key, _Value]:
+    def resulting[Key, Value](self, present: Mapping[Key, Value], listed: Mapping[Key, Value]) -> Mapping[Key, Value]:
         """The values that a listed topic, group, quota or user has after the run."""
         if not self.keeps_unlisted:
             return listed

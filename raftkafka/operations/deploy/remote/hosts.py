@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from raftkafka.model.frozen import frozen
 from raftkafka.operations.deploy.node_settings import ETC
@@ -18,7 +18,6 @@ from raftkafka.terminal.output import say
 RK: Final = "/opt/raftkafka/bin/rk"
 SKEW_MAX_S: Final = 240
 """A host whose clock is further behind would take a new certificate for one of the future."""
-_Result = TypeVar("_Result")
 
 
 @frozen
@@ -102,10 +101,10 @@ def connect(ssh: Ssh, name: str, node_id: int, others: Sequence[str], ends: Exit
     return Host(session, probed, node_id)
 
 
-def on_each(hosts: Iterable[Any], action: Callable[[Any], _Result], *, at_once: bool = True) -> list[_Result]:
+def on_each[Result](hosts: Iterable[Any], action: Callable[[Any], Result], *, at_once: bool = True) -> list[Result]:
     """Raises one HostError after all have been tried. Steps that may ask the operator must not run `at_once`."""
 
-    def tried(host: Any) -> _Result | HostError:
+    def tried(host: Any) -> Result | HostError:
         try:
             return action(host)
         except HostError as error:

@@ -176,7 +176,7 @@ class Session:
             with self._sending:
                 self._process.stdin.write(content)
                 self._process.stdin.flush()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             raise self._lost() from None
 
     def _lost(self) -> HostError:

@@ -148,7 +148,7 @@ class Execution:
     async def attempt(self, delivery, body: list, handler: list | None, raises_again: bool, cleanup: list) -> None:
         try:
             await self.take(body, delivery)
-        except (InvalidOrderError, ApiError):
+        except InvalidOrderError, ApiError:
             if handler is None:
                 raise
             await self.take(handler, delivery)

@@ -317,7 +317,6 @@ async def test_who_does_not_read_his_events_is_cut(port, service, monkeypatch):
 
 
 @pytest.mark.long
-@pytest.mark.usefixtures("backpressure")
 async def test_who_does_not_read_his_answers_gets_no_more_of_them(port, service):
     await port.start()
     client = await port.connect()

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.metadata.group_reading import Reading, has_all_coordinators
@@ -32,8 +32,6 @@ REREAD_BYTES: Final = 2 << 20
 REREAD_S: Final = 1.0
 
 _Batches = dict[TopicPartitionTuple, BatchHeader]
-_First = TypeVar("_First")
-_Second = TypeVar("_Second")
 
 
 def not_yet(reason: str) -> ApiError:
@@ -41,7 +39,7 @@ def not_yet(reason: str) -> ApiError:
     return ApiError(ErrorCode.OFFSET_NOT_AVAILABLE, reason)
 
 
-async def together(first: Awaitable[_First], second: Awaitable[_Second]) -> tuple[_First, _Second]:
+async def together[First, Second](first: Awaitable[First], second: Awaitable[Second]) -> tuple[First, Second]:
     """Run two independent steps at once. Both end before an error is raised, and that of `first` has priority."""
     one, other = await asyncio.gather(first, second, return_exceptions=True)
     if isinstance(one, BaseException):

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.broker.links.controller.survey import (
@@ -39,8 +39,6 @@ LONG_S: Final = 13.0
 USUAL_S: Final = 6.0
 SHORT_S: Final = 3.0
 """For a step that concerns nothing that moves."""
-
-_T = TypeVar("_T")
 
 
 class Survey:
@@ -177,7 +175,7 @@ class Survey:
             async with self._within(USUAL_S):
                 await promotion.examine_transactions(found, controller, cluster)
 
-    async def _timed(self, step: Callable[[LinkController], Awaitable[_T]], own: LinkController) -> _T:
+    async def _timed[T](self, step: Callable[[LinkController], Awaitable[T]], own: LinkController) -> T:
         """For a step that a promotion repeats."""
         began = self._now()
         result = await step(own)
@@ -187,9 +185,9 @@ class Survey:
     def _within(self, seconds: float) -> asyncio.Timeout:
         return asyncio.timeout_at(min(self._now() + seconds, self._deadline))
 
-    async def _optional_step(
-        self, brokers: Collection[tuple[str, int]], seconds: float, step: Callable[[LinkController], Awaitable[_T]]
-    ) -> _T | ApiError:
+    async def _optional_step[T](
+        self, brokers: Collection[tuple[str, int]], seconds: float, step: Callable[[LinkController], Awaitable[T]]
+    ) -> T | ApiError:
         """Run a step with a controller of its own, which begins at these brokers. Return its result or its failure."""
         link = self._controller.link
         servers = ",".join([f"[{host}]:{port}" for host, port in brokers])

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 import click
 
 from raftkafka.cli.admin import admin_of, client_of
-from raftkafka.cli.options import Command, bootstrap_option, json_option, node_option, timeout_option
+from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option
 from raftkafka.terminal.ending import FAILED
 from raftkafka.terminal.output import as_json, line, say
 
@@ -22,7 +22,7 @@ _NODE_IDS: Final = click.argument(
 )
 
 
-def _goal_options(command: Command) -> Command:
+def _goal_options[Command: Callable[..., Any]](command: Command) -> Command:
     options = (
         click.option("--dry-run", is_flag=True, help="Print the plan and change nothing."),
         click.option("--no-wait", is_flag=True, help="Exit as soon as the controller has accepted the goal."),

@@ -62,7 +62,7 @@ def decode_owned(user_data: bytes | None) -> tuple[tuple[TopicPartition, ...], i
         return (), NO_GENERATION
     try:
         return _decode(memoryview(user_data))
-    except (error, ValueError):
+    except error, ValueError:
         return (), NO_GENERATION
 
 
