@@ -50,7 +50,7 @@ class Backend(BaseTaskBackend):
         due = task.run_after
         if due is not None and timezone.is_naive(due):  # Django allows this without USE_TZ, and means TIME_ZONE
             due = timezone.make_aware(due, timezone.get_default_timezone())
-        Sending([call], task.queue_name, at=due).wait()
+        Sending([call], topic_of(task.queue_name), at=due).wait()
         result = new_result(task, call)
         task_enqueued.send_robust(type(self), task_result=result)
         return result

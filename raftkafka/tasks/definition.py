@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from functools import partial, update_wrapper
-from inspect import BoundArguments, isasyncgenfunction, isfunction, isgeneratorfunction, signature, unwrap
+from inspect import isasyncgenfunction, isfunction, isgeneratorfunction, signature, unwrap
 from operator import methodcaller
 from types import FunctionType
 from typing import Any, NamedTuple, Protocol, Self, TypedDict, Unpack, cast, overload
@@ -35,7 +35,8 @@ class _Options(NamedTuple):
     unique: str | None = None
 
 
-_Job = tuple[Call, BoundArguments]
+_Job = tuple[Call, bytes | None]
+"""With the key of its record."""
 
 
 class Task[**P, R]:
@@ -52,6 +53,8 @@ class Task[**P, R]:
         self._entry: Entry = entry
         # A decorator below `task` may supply some of the arguments itself.
         self._signature = signature(function, follow_wrapped=False)
+        self._fitting_shape: tuple[object, ...] = ()
+        """The number of arguments and the keywords of the last call that fitted the signature."""
         self._options = _Options()
         self._base: Self | None = None
         """The task of which `using` has made this copy."""
@@ -136,12 +139,15 @@ class Task[**P, R]:
         return calls
 
     def _call(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> _Job:
-        try:
-            bound = self._signature.bind(*args, **kwargs)
-        except TypeError as error:
-            raise TypeError(f"the arguments do not fit task {self.name}: {error}") from None
-        self._entry.check_name(stays_here=bool(DIVERSIONS))
-        return new_call(self.name, args, kwargs, self._entry.application), bound
+        entry, key, shape = self._entry, None, (len(args), *kwargs)
+        if shape != self._fitting_shape or entry.rules.serial is not None:
+            try:
+                bound = self._signature.bind(*args, **kwargs)
+            except TypeError as error:
+                raise TypeError(f"the arguments do not fit task {self.name}: {error}") from None
+            key, self._fitting_shape = entry.rules.key_in(bound), shape
+        entry.check_name(stays_here=bool(DIVERSIONS))
+        return new_call(self.name, args, kwargs, entry.application), key
 
     def _sending(self, jobs: Sequence[_Job]) -> Sending:
         (delay, at, timeout_s, unique), rules = self._options, self._entry.rules
@@ -149,8 +155,8 @@ class Task[**P, R]:
             rules = rules._replace(unique=unique_of(self.name, unique))
         if rules.rate is not None:
             REGISTRY.rate_of(self._entry.topic)
-        calls, keys = [call for call, _ in jobs], [rules.key_in(bound) for _, bound in jobs]
-        return Sending(calls, self.queue, delay=delay, at=at, timeout_s=timeout_s, rules=rules, keys=keys)
+        calls, keys = [call for call, _ in jobs], [key for _, key in jobs]
+        return Sending(calls, self._entry.topic, delay=delay, at=at, timeout_s=timeout_s, rules=rules, keys=keys)
 
 
 class _Decorator(Protocol):

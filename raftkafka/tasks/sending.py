@@ -10,12 +10,13 @@ import os
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
+from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 from weakref import WeakKeyDictionary
 
-from raftkafka.client.jobs.calls import DEFAULT_GROUP, Call, topic_of
+from raftkafka.client.jobs.calls import DEFAULT_GROUP, Call
 from raftkafka.client.jobs.ids import new_id
 from raftkafka.client.producer.blocking import BlockingProducer
 from raftkafka.client.producer.due_times import Delay
@@ -34,12 +35,18 @@ OPEN_FOR_S: Final = 600.0
 FLIGHT_BYTES: Final = 1 << 20
 
 
-class _Opening(NamedTuple):
+@dataclass(slots=True)
+class _Opening:
     """A forked child does not get the outcome of its parent's attempt."""
 
     outcome: Future[None]
     pid: int
     until: float
+    is_open: bool = False
+    """Whether a caller has seen it succeed."""
+
+    def may_succeed(self) -> bool:
+        return self.outcome.exception() is None if self.outcome.done() else self.pid == os.getpid()
 
 
 _openings: Final[WeakKeyDictionary[BlockingProducer, dict[tuple[object, ...], _Opening]]] = WeakKeyDictionary()
@@ -59,7 +66,7 @@ class Sending:
     def __init__(
         self,
         calls: Sequence[Call],
-        queue: str,
+        topic: str,
         *,
         delay: Delay | None = None,
         at: datetime | None = None,
@@ -67,7 +74,7 @@ class Sending:
         rules: Rules = NO_RULES,
         keys: Sequence[bytes | None] = (),
     ) -> None:
-        self._topic = topic_of(queue)
+        self._topic = topic
         self._calls = calls
         self._values = [each.encoded() for each in calls]
         self._delay = delay
@@ -105,8 +112,11 @@ class Sending:
             producer, stored = shared_producer(), []
             if self._calls:
                 application = self._calls[0].application or ""
-                yield (opening := _opening(producer, self._topic, application, self._timeout_s, self._rules))
-                opening.result()
+                opening = _opening(producer, self._topic, application, self._timeout_s, self._rules)
+                if not opening.is_open:
+                    yield opening.outcome
+                    opening.outcome.result()
+                    opening.is_open = True
                 if self._rules.unique is not None and not (self._delay is None and self._at is None):
                     yield (asking := producer._run_beside(partial(self._note_end, client_settings())))
                     asking.result()
@@ -149,21 +159,19 @@ class Sending:
         return ApiError(ErrorCode.REQUEST_TIMED_OUT, text)
 
 
-def _opening(producer: BlockingProducer, topic: str, application: str, timeout_s: float, rules: Rules) -> Future[None]:
+def _opening(producer: BlockingProducer, topic: str, application: str, timeout_s: float, rules: Rules) -> _Opening:
     """All threads share one attempt. One that has failed is repeated."""
     timeout_s = max(timeout_s, ENQUEUE_TIMEOUT_S)
     openings, key = _openings.setdefault(producer, {}), (topic, application, timeout_s, rules.is_keyed, rules.rate)
     last, now = openings.get(key), time.monotonic()
-    if last is not None and now < last.until:
-        is_usable = last.outcome.exception() is None if last.outcome.done() else last.pid == os.getpid()
-        if is_usable:
-            return last.outcome
+    if last is not None and now < last.until and (last.is_open or last.may_succeed()):
+        return last
     from raftkafka.tasks.queues import check_known
 
     check_known(application, producer._bootstrap)
     outcome = producer._run_beside(partial(_open, client_settings(), topic, application, timeout_s, rules))
-    openings[key] = _Opening(outcome, os.getpid(), now + OPEN_FOR_S)
-    return outcome
+    opening = openings[key] = _Opening(outcome, os.getpid(), now + OPEN_FOR_S)
+    return opening
 
 
 async def _open(settings: dict[str, Any], topic: str, application: str, timeout_s: float, rules: Rules) -> None:

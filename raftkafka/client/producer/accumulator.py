@@ -16,7 +16,8 @@ from raftkafka.client.outputs import Outputs
 from raftkafka.client.producer.batch import PartitionQueue, ProducerBatch
 from raftkafka.client.producer.bulk import BulkDelivery
 from raftkafka.client.producer.compiled import Room
-from raftkafka.client.types import BufferFullError, RecordMetadata, TopicPartition
+from raftkafka.client.producer.futures import Waiter
+from raftkafka.client.types import BufferFullError, TopicPartition
 from raftkafka.model.errors import ApiError
 from raftkafka.record.header import HEADER_BYTES, NO_COMPRESSION
 from raftkafka.record.layout import RecordFields
@@ -112,9 +113,7 @@ class Accumulator(Room):
 
     # Batches
 
-    def append(
-        self, queue: PartitionQueue, record: RecordFields, size_bytes: int, future: asyncio.Future[RecordMetadata]
-    ) -> bool:
+    def append(self, queue: PartitionQueue, record: RecordFields, size_bytes: int, future: Waiter) -> bool:
         """Add a record whose bytes are reserved. Return True if a batch was opened or filled, to wake the sender."""
         waiting = queue.waiting
         batch = waiting[-1] if waiting else None

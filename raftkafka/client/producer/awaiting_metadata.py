@@ -12,12 +12,11 @@ from typing import NamedTuple
 
 from raftkafka.client.losses import Losses
 from raftkafka.client.outputs import Outputs
-from raftkafka.client.producer.futures import Delivery, Outcome
-from raftkafka.client.types import RecordMetadata
+from raftkafka.client.producer.futures import Delivery, Outcome, Waiter
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.layout import RecordFields
 
-Route = Callable[[str, int | None, RecordFields, int, asyncio.Future[RecordMetadata]], None]
+Route = Callable[[str, int | None, RecordFields, int, Waiter], None]
 Settle = Callable[[str, bool], bool | ApiError]
 """`(topic, final)` returns True if records can be routed, an error if not, or False to keep waiting (unless final)."""
 
@@ -26,7 +25,7 @@ class _Waiting(NamedTuple):
     partition: int | None
     record: RecordFields
     size_bytes: int
-    future: asyncio.Future[RecordMetadata]
+    future: Waiter
     deadline: float
 
 
@@ -81,7 +80,7 @@ class AwaitingMetadata:
         partition: int | None,
         record: RecordFields,
         size_bytes: int,
-        future: asyncio.Future[RecordMetadata],
+        future: Waiter,
     ) -> None:
         deadline = self._loop.time() + self._max_block_s
         self._queues.setdefault(topic, deque()).append(_Waiting(partition, record, size_bytes, future, deadline))

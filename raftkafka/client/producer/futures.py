@@ -10,7 +10,7 @@ import asyncio
 from array import array
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextvars import Context
-from typing import Any, Final, Self
+from typing import Any, Final, Protocol, Self
 
 from raftkafka.client.losses import Loss, Losses
 from raftkafka.client.outputs import Outputs
@@ -19,6 +19,16 @@ from raftkafka.record.layout import RecordFields
 
 _NOWHERE: Final = TopicPartition("", -1)
 _NO_OUTPUTS: Final[Mapping[Outputs, int]] = {}
+
+
+class Waiter(Protocol):
+    """What takes the outcome of a record: its future, or the record itself if another thread has sent it."""
+
+    def done(self) -> bool: ...
+
+    def set_result(self, result: Any, /) -> None: ...
+
+    def set_exception(self, exception: Exception, /) -> None: ...
 
 
 class Pending:
@@ -64,7 +74,7 @@ class Outcome(Pending):
         self.loop = loop
         self.outputs = _NO_OUTPUTS
         self.watching = None
-        self.futures: dict[int, asyncio.Future[Any]] = {}
+        self.futures: dict[int, Waiter] = {}
         self._topic_partition = _NOWHERE
         self._done = False
         self._base_offset = UNKNOWN_OFFSET
@@ -74,7 +84,7 @@ class Outcome(Pending):
         self._loss: Loss | None = None
         self._unseen: asyncio.Future[None] | None = None
 
-    def adopt(self, index: int, future: asyncio.Future[Any]) -> None:
+    def adopt(self, index: int, future: Waiter) -> None:
         """Make `future` that of the record at `index`."""
         if isinstance(future, Delivery):
             if outputs := future.outcome.outputs:
@@ -135,7 +145,7 @@ class Outcome(Pending):
                 future.set_exception(error)
                 if type(future) is Delivery:
                     told.append(index)
-                if losses is None:
+                if losses is None and isinstance(future, asyncio.Future):
                     future.exception()
         if losses is None:
             return

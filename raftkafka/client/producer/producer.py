@@ -17,7 +17,7 @@ from functools import partial
 from random import Random
 from threading import get_ident
 from types import TracebackType
-from typing import TYPE_CHECKING, Final, Self, Unpack, cast
+from typing import TYPE_CHECKING, Final, Self, Unpack
 
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
 from raftkafka.client.connection.busy_polling import BUSY_POLL_US, busy_poll, checked_busy_poll
@@ -31,7 +31,7 @@ from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.bulk import BulkDelivery, encode_chunk, records_per_chunk
 from raftkafka.client.producer.due_times import Delay, checked_schedule, due_ms_of, with_due_time
 from raftkafka.client.producer.ending import flush_to_end
-from raftkafka.client.producer.futures import Delivery, LazyDelivery, Pending
+from raftkafka.client.producer.futures import Delivery, LazyDelivery, Pending, Waiter
 from raftkafka.client.producer.other_loop import wait_in_other_loop
 from raftkafka.client.producer.partitioner import Partitioner, partition_by_key
 from raftkafka.client.producer.producer_id import Identity
@@ -162,7 +162,6 @@ class Producer(Transactional):
         self._targets: dict[str, str] = {}
         """The target of each schedule that `delay` or `at` has named."""
         self._losses = Losses()
-        self._outputs_here: Callable[[], tuple[Outputs, ...]] = outputs_here
         self._earlier_exception: BaseException | None = None
         """What the program was handling at the start. It has nothing to do with the producer's end."""
         self._running = self._is_accepting = self._is_stopping = False
@@ -409,13 +408,11 @@ class Producer(Transactional):
         self._targets[schedule] = topic
         return schedule, with_due_time(headers, due_ms)
 
-    def _send_checked(self, topic: str, partition: int | None, record: RecordFields) -> Delivery[RecordMetadata]:
-        """`send` for a `BlockingProducer`, whose caller has checked the record."""
-        if topic not in self._routes:
-            return self._send_slowly(topic, partition, record)
-        key, value, timestamp_ms, headers = record
-        sent = self.send(topic, value, key=key, partition=partition, timestamp_ms=timestamp_ms, headers=headers)
-        return cast("Delivery[RecordMetadata]", sent)
+    def _take(self, topic: str, partition: int | None, record: RecordFields, size_bytes: int, waiter: Waiter) -> None:
+        """`send` for a `BlockingProducer`, whose caller has checked the record and waited for memory."""
+        self._check_running()
+        self._accumulator.overdraw(size_bytes)
+        self._routing.take(topic, partition, record, size_bytes, waiter)
 
     def _send_slowly(self, topic: str, partition: int | None, record: RecordFields) -> Delivery[RecordMetadata]:
         size_bytes = estimated_size(record[0], record[1], record[3])
@@ -443,7 +440,7 @@ class Producer(Transactional):
         """Consumers whose readers may have sent the records must wait for them before they commit."""
         if self._transactions is None and records.watching == _watching():
             return  # another handler of the same consumer has sent in this batch
-        if not (outputs := self._outputs_here()):
+        if not (outputs := outputs_here()):
             return
         records.watching = outputs
         records.belongs_to({each: each.now for each in outputs})

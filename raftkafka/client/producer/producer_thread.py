@@ -13,7 +13,6 @@ import os
 import selectors
 import threading
 import time
-from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Callable, Coroutine, Mapping
 from concurrent.futures import Future, InvalidStateError
@@ -21,11 +20,10 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from contextvars import Context
 from datetime import datetime
 from functools import partial
-from typing import Any, Final, NamedTuple, cast
+from typing import Any, Final, NamedTuple
 
 from raftkafka.client.outputs import AT_WORK, WATCHING, Outputs, outputs_here
 from raftkafka.client.producer.due_times import Delay
-from raftkafka.client.producer.futures import Delivery, Outcome, Pending
 from raftkafka.client.producer.log_relay import HANDLED_LINE, LogRelay, Subject
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.producer.receipt import Receipt
@@ -53,6 +51,8 @@ _Selector: Final = getattr(selectors, "PollSelector", selectors.SelectSelector)
 
 
 class _Record(NamedTuple):
+    """It is its own `Waiter`: a future of the loop would report the outcome one iteration later."""
+
     topic: str
     partition: int | None
     fields: RecordFields
@@ -65,6 +65,16 @@ class _Record(NamedTuple):
     sender: SendingThread
     subject: Subject
     """The subject of the lines that are logged while the record is resolved."""
+    settle: Callable[[_Record, RecordMetadata | Exception], None]
+
+    def done(self) -> bool:
+        return False
+
+    def set_result(self, result: RecordMetadata, /) -> None:
+        self.settle(self, result)
+
+    def set_exception(self, exception: Exception, /) -> None:
+        self.settle(self, exception)
 
 
 class ProducerThread:
@@ -87,8 +97,6 @@ class ProducerThread:
             self._loop.set_default_executor(concurrent.futures.ThreadPoolExecutor(initializer=relay.claim_thread))
         self._on_end = on_end
         self._memory_max_bytes = producer._buffer_memory
-        producer._buffer_memory *= 1_000  # the limit applies here, where a caller can wait
-        producer._outputs_here = tuple  # `send` notes them here, in the thread of the caller
         self._sending = threading.RLock()
         """It orders the callers. The producer's thread must not wait for it: a signal handler may flush while it is held."""
         self._accepted_bytes = self._settled_bytes = self._resolved_bytes = 0
@@ -132,9 +140,10 @@ class ProducerThread:
             owners = outputs_here()
             outputs, has_reader = {each: each.now for each in owners}, owners is watching
         receipt = Receipt()
+        sender = self.losses.sender()
         # The constructor of a named tuple is a Python function.
         record = tuple.__new__(
-            _Record, (topic, partition, fields, size_bytes, receipt, outputs, has_reader, self.losses.sender(), subject)
+            _Record, (topic, partition, fields, size_bytes, receipt, outputs, has_reader, sender, subject, self._settle)
         )
         if not self._accept(record):
             self._wait_to_accept(record, timeout_s)
@@ -307,41 +316,20 @@ class ProducerThread:
         await self._producer.start()
         await self._stopping.wait()
         await self._producer.stop(flush=False)
-        await sleep(0)  # the callbacks of the last records
 
     def _pass_on(self) -> None:
-        records, send = self._records, self._producer._send_checked
-        batches: dict[Pending, list[tuple[_Record, Delivery[RecordMetadata]]]] = {}
+        self._producer._sender.gather(self._take_records)
+
+    def _take_records(self) -> None:
+        records, take = self._records, self._producer._take
         for _ in range(len(records)):
             record = records.popleft()
             try:
-                sent = send(record.topic, record.partition, record.fields)
+                take(record.topic, record.partition, record.fields, record.size_bytes, record)
             except Exception as error:  # noqa: BLE001 - of a custom partitioner; the receipt passes it on
                 self._settle(record, error)
-                continue
-            if (batch := batches.get(sent.outcome)) is not None:
-                batch.append((record, sent))
-            elif not isinstance(sent.outcome, Outcome):
-                sent.add_done_callback(partial(self._sent_one, record))
-            else:
-                batch = batches[sent.outcome] = [(record, sent)]
-                sent.add_done_callback(partial(self._sent, batch))
         if self._records:
             self._loop.call_soon(self._pass_on)
-
-    def _sent(self, batch: list[tuple[_Record, Delivery[RecordMetadata]]], first: Delivery[RecordMetadata]) -> None:
-        """The records of a batch succeed together. Asking each future would take a tenth of a record's time."""
-        if first.exception() is None:
-            outcome = cast("Outcome", first.outcome)
-            for record, sent in batch:
-                self._settle(record, cast("RecordMetadata", outcome.metadata(sent.index)))
-        else:
-            for record, sent in batch:
-                self._sent_one(record, sent)
-
-    def _sent_one(self, record: _Record, sent: asyncio.Future[RecordMetadata]) -> None:
-        error = sent.exception()
-        self._settle(record, error if isinstance(error, Exception) else sent.result())
 
     def _settle(self, record: _Record, outcome: RecordMetadata | Exception) -> None:
         self._settled_bytes += record.size_bytes
@@ -351,7 +339,7 @@ class ProducerThread:
             if isinstance(outcome, Exception):
                 self._fail(record, outcome)
             else:
-                record.receipt.set_result(outcome)
+                record.receipt.succeed(outcome)
         except BaseException as error:  # noqa: BLE001 - of a callback
             # A future catches only an Exception. `sys.exit` would end this thread, and leave other records unresolved.
             _log.exception("a callback of a record has raised %s, which is ignored", type(error).__name__)
@@ -374,7 +362,6 @@ class ProducerThread:
                 ErrorCode.REQUEST_TIMED_OUT, "the producer has ended before the answer; the outcome is unknown"
             )
             self._producer._drop_records(error)
-        await sleep(0)  # the callbacks of the last records
 
     async def _stop(self, *, is_orderly: bool) -> None:
         await self._flush(is_orderly=is_orderly)

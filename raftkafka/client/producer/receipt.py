@@ -15,6 +15,12 @@ class Receipt(Future[RecordMetadata]):
     _is_watched = False
     _loss: Loss | None = None
     _number = 0
+    _metadata: RecordMetadata | None = None
+    """The result, which can be read without the future's lock."""
+
+    def succeed(self, metadata: RecordMetadata) -> None:
+        self._metadata = metadata
+        self.set_result(metadata)
 
     def fail(self, loss: Loss) -> bool:
         """Add the record to `loss`. Returns whether the program is not watching."""
@@ -42,8 +48,9 @@ class Receipt(Future[RecordMetadata]):
             raise
 
     def result(self, timeout: float | None = None) -> RecordMetadata:
-        self.exception(timeout)
-        return super().result()
+        if self._metadata is None:
+            self.exception(timeout)
+        return self._metadata or super().result()
 
     def add_done_callback(self, fn: Callable[[Future[RecordMetadata]], object]) -> None:
         self._watch()

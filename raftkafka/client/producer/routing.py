@@ -5,7 +5,6 @@ Invariant: a route is cached only while records may be sent, because a record wi
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Mapping
 from random import Random
 from typing import TYPE_CHECKING
@@ -14,11 +13,11 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.losses import Losses
 from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.awaiting_metadata import AwaitingMetadata
+from raftkafka.client.producer.futures import Waiter
 from raftkafka.client.producer.partitioner import Partitioner, StickyChoice
 from raftkafka.client.producer.schedules import Schedules
 from raftkafka.client.producer.sender import Sender
 from raftkafka.client.producer.topic_route import Route
-from raftkafka.client.types import RecordMetadata
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.layout import RecordFields
 
@@ -85,7 +84,7 @@ class Routing:
         partition: int | None,
         record: RecordFields,
         size_bytes: int,
-        future: asyncio.Future[RecordMetadata],
+        future: Waiter,
     ) -> None:
         """Accept a record whose bytes are reserved. It never overtakes a record of its topic that waits for metadata."""
         if topic not in self._routes and (topic in self.awaiting_metadata or self.route(topic) is None):
@@ -143,7 +142,7 @@ class Routing:
         partition: int | None,
         record: RecordFields,
         size_bytes: int,
-        future: asyncio.Future[RecordMetadata],
+        future: Waiter,
     ) -> None:
         route = self._routes.get(topic) or self.route(topic)
         assert route is not None, "the caller has seen it"

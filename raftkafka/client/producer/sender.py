@@ -25,6 +25,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections.abc import Callable
 from functools import partial
 from random import Random
 from typing import Final
@@ -193,6 +194,17 @@ class Sender:
             self._pumping = True
             self._loop.call_soon(self._pump)
         self._deadlines.watch()
+
+    def gather(self, add: Callable[[], None]) -> None:
+        """Call `add`, and at once send what it has made ready: its caller knows that no further record is at hand."""
+        if self._pumping:
+            add()
+            return
+        self._pumping = True
+        try:
+            add()
+        finally:
+            self._pump()
 
     def wake_awaited(self, queue: PartitionQueue) -> None:
         """Like `wake`, for a record whose caller waits for the acknowledgement.
