@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from functools import partial
 from io import BytesIO
-from typing import Any, Final
+from typing import Any
 
 from starlette.datastructures import QueryParams
 
@@ -23,8 +23,6 @@ from raftkafka.registry.routes import route
 from raftkafka.registry.state import State
 from raftkafka.schemas.documents import compact
 from raftkafka.schemas.errors import Code, LimitError, RegistryError
-
-_REPEATS_MAX: Final = 3
 
 Ask = Callable[..., Awaitable[Any]]
 """Like `Parser.ask`."""
@@ -43,17 +41,19 @@ class Decision:
 
 async def decide(state: State, ask: Ask, request: AskRegistry, rights: SubjectRights) -> Decision:
     """Run the request's handler, which changes nothing. Records may be applied to `state` meanwhile. Raises RegistryError."""
-    for _ in range(_REPEATS_MAX):
+    doubtful: set[str] = set()
+    while True:
         applied = state.applied
         try:
             return await _run(_decision(state, request, rights), ask)
         except RegistryError as error:
             # A refusal may rest on facts from before and after a change, which were never true together.
+            # Such a mixture does not repeat itself, so a busy registry still gives a true refusal.
             has_changed = state.applied != applied
             is_final = error.code is Code.FORBIDDEN or isinstance(error, LimitError)
-            if is_final or not has_changed:
+            if is_final or not has_changed or str(error) in doubtful:
                 raise
-    return await _run(_decision(state, request, rights), ask)
+            doubtful.add(str(error))
 
 
 async def _run(work: Coroutine[Any, Any, Decision], ask: Ask) -> Decision:

@@ -7,21 +7,34 @@ from itertools import count
 import pytest
 
 from raftkafka.model.slices import PAUSE, unpaused
-from raftkafka.registry import decision
+from raftkafka.registry import decision, registration
 from raftkafka.registry.records import NOOP
 from raftkafka.registry.spellings import Reading
-from raftkafka.schemas.errors import RegistryError
+from raftkafka.schemas.errors import Code, RegistryError
 from tests.unit.registry.handlers.letters import LetterRegistry, properties
 from tests.unit.registry.nodeless import Rights
 
 
-async def test_a_refusal_is_decided_again_only_after_a_change_and_at_most_three_times(registry):
+async def test_a_refusal_is_decided_again_only_after_a_change_until_it_repeats(registry):
     """The verdict on a schema beyond the limits does not depend on the state."""
-    for text, changes, decisions in (("a!", 0, 1), ("a!", 1, 2), ("a!", 9, 4), ("a#", 9, 1)):
+    for text, changes, decisions in (("a!", 0, 1), ("a!", 1, 2), ("a!", 9, 2), ("a#", 9, 1)):
         left = [NOOP] * changes
         registry.parser.meanwhile = lambda task, text, left=left: left and registry.state.apply(left.pop())
         registry.parser.asked.clear()
         assert (await registry.register("s", text), len(registry.parser.asked)) == (42201, decisions), (text, changes)
+
+
+async def test_a_registration_succeeds_however_many_others_overtake_it(registry, monkeypatch):
+    check, overtaking = registration._check_successor, iter(range(9))
+
+    async def overtaken(state, call, subject, schema):
+        await check(state, call, subject, schema)
+        if (number := next(overtaking, None)) is not None:
+            state.apply(NOOP)
+            raise RegistryError(Code.NOT_PERMITTED, f"Subject s already has version {number}")
+
+    monkeypatch.setattr(registration, "_check_successor", overtaken)
+    assert await registry.register("s", "a") == (1, 1)
 
 
 async def test_a_denial_is_audited_once_although_the_state_has_changed(registry):
