@@ -22,6 +22,7 @@ from contextlib import aclosing, nullcontext
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from http import HTTPStatus
+from os import PathLike
 from string import punctuation
 from typing import TYPE_CHECKING, Final
 from urllib.parse import SplitResult, quote, urljoin, urlsplit
@@ -94,6 +95,14 @@ class HttpResponse:
     headers: Mapping[str, str] = field(repr=False)
     """By their names in lower case."""
     body: bytes = field(repr=False)
+
+
+def trusting(ca_file: str | PathLike[str] | None = None) -> ssl.SSLContext:
+    """A client's context that trusts the authorities in the file, or else those of the system. Raises OSError."""
+    context = ssl.create_default_context(cafile=ca_file)
+    # Many private authorities omit extensions that RFC 5280 demands. Java and curl accept their certificates too.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return context
 
 
 def origin(scheme: str, host: str, port: int) -> str:
@@ -180,10 +189,8 @@ def _prepare(request: HttpRequest, limits: HttpLimits) -> tuple[httpx2.AsyncHTTP
     except ValueError:
         raise NoResponseError("the proxy's URL is not valid", is_final=True) from None
 
-    if url.scheme == "https":
-        tls = request.tls or ssl.create_default_context()
-    else:
-        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # not used, but the library would load authorities for its own
+    # Plain HTTP uses no context, but the library would load authorities for its own.
+    tls = (request.tls or trusting()) if url.scheme == "https" else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 
     # The library would drop a segment "." from the path, and so address another subject of a registry.
     target = (url.path or "/") + (url.query and f"?{url.query}")

@@ -20,7 +20,7 @@ from urllib.parse import SplitResult, quote, unquote, urlsplit
 from raftkafka._input_files import SETTINGS, bounded_path
 from raftkafka.client.http_failures import ServiceError, ask, without_secrets
 from raftkafka.client.http_proxies import proxy_of
-from raftkafka.client.http_request import HttpLimits, HttpRequest, HttpResponse
+from raftkafka.client.http_request import HttpLimits, HttpRequest, HttpResponse, trusting
 from raftkafka.client.http_retries import REAL_TIME, Retries, Timing
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.schemas.client import Transport, refusal_in
@@ -151,7 +151,7 @@ def _tls_context(bases: list[SplitResult], ca_file: Path | None) -> ssl.SSLConte
         return None
     try:
         with nullcontext() if ca_file is None else bounded_path(ca_file, SETTINGS) as checked:
-            return ssl.create_default_context(cafile=checked)
+            return trusting(checked)
     except OSError as error:
         raise ConfigurationError(f"cannot load the schema registry's CA file {ca_file}: {error.strerror}") from None
 

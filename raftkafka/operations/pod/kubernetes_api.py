@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import base64
 import json
-import ssl
 import time
 from collections.abc import Mapping
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final
 
-from raftkafka.client.http_request import HttpLimits, HttpRequest, HttpResponse, origin, send_blocking
+from raftkafka.client.http_request import HttpLimits, HttpRequest, HttpResponse, origin, send_blocking, trusting
 from raftkafka.model.errors import RaftKafkaError
 
 _ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
@@ -39,9 +38,7 @@ def call(method: str, target: str, environment: Mapping[str, str], body: object 
         raise KubernetesError(path, "KUBERNETES_SERVICE_HOST is not set")
     try:
         token = (_ACCOUNT / "token").read_text(encoding="ascii").strip()
-        context = ssl.create_default_context(cafile=_ACCOUNT / "ca.crt")
-        # The authorities of older clusters lack extensions that Python 3.13 demands.
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        context = trusting(_ACCOUNT / "ca.crt")
         request = HttpRequest(
             url=origin("https", host, int(port)) + target,
             method=method,
