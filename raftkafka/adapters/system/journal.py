@@ -1,15 +1,13 @@
 """Sends structured log records to the systemd journal, using its native protocol.
 
-Layer 4. Each record is one datagram to `/run/systemd/journal/socket`. An oversized record is passed as a sealed memory
-file, as in sd_journal_send(3). A stalled journal must not block the event loop: the first record waits WAIT_MAX_S,
-later ones are dropped without waiting, and the next delivered record reports the number dropped. If the journal is
-unreachable, lines go to stderr with the `<N>` prefix of sd-daemon(3).
+Layer 4. Each record is one datagram to `/run/systemd/journal/socket`. A stalled journal must not block the event loop:
+the first record waits WAIT_MAX_S, later ones are dropped without waiting, and the next delivered record reports the
+number dropped. If the journal is unreachable, or a record is too large for a datagram, its lines go to stderr with the
+`<N>` prefix of sd-daemon(3).
 """
 
 from __future__ import annotations
 
-import errno
-import fcntl
 import logging
 import os
 import socket
@@ -26,7 +24,6 @@ from raftkafka.model.ids import TopicIdPartition
 JOURNAL_SOCKET: Final = "/run/systemd/journal/socket"
 IDENTIFIER: Final = "raftkafka"
 WAIT_MAX_S: Final = 0.05
-_HAS_SEALED_FILES: Final = hasattr(os, "memfd_create") and hasattr(fcntl, "F_ADD_SEALS")
 _EXTRAS: Final = {"topic": "RAFTKAFKA_TOPIC", "partition": "RAFTKAFKA_PARTITION", "group": "RAFTKAFKA_GROUP"}
 
 
@@ -71,39 +68,14 @@ class JournalHandler(logging.Handler):
             message += f" (and {self._left_out} records before this one were dropped because the journal was too slow)"
         datagram = b"".join(_fields(_of(record, message, self.node_id)))
         try:
-            self._send(datagram)
+            self._socket.sendto(datagram, socket.MSG_DONTWAIT if self._left_out else 0, self._path)
         except BlockingIOError:
             self._left_out += 1
         except OSError:
-            # The journal has stopped or is restarting.
+            # The journal has stopped or is restarting, or the record is too large.
             self._print(record, message)
         else:
             self._left_out = 0
-
-    @property
-    def _flags(self) -> int:
-        return socket.MSG_DONTWAIT if self._left_out else 0
-
-    def _send(self, datagram: bytes) -> None:
-        try:
-            self._socket.sendto(datagram, self._flags, self._path)
-        except OSError as error:
-            if error.errno not in {errno.EMSGSIZE, errno.ENOBUFS} or not _HAS_SEALED_FILES:
-                raise
-            self._send_as_file(datagram)
-
-    def _send_as_file(self, datagram: bytes) -> None:
-        file = os.memfd_create("journal-entry", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
-        try:
-            left = memoryview(datagram)
-            while left:
-                left = left[os.write(file, left) :]
-            seals = fcntl.F_SEAL_SEAL | fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_GROW | fcntl.F_SEAL_WRITE
-            fcntl.fcntl(file, fcntl.F_ADD_SEALS, seals)
-            rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, struct.pack("i", file))]
-            self._socket.sendmsg([], rights, self._flags, self._path)
-        finally:
-            os.close(file)
 
     def _print(self, record: logging.LogRecord, message: str) -> None:
         stream = self._fallback if self._fallback is not None else sys.stderr

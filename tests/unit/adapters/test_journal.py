@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import array
 import io
 import logging
 import os
@@ -31,20 +30,7 @@ class Journal:
         self.socket.settimeout(10)
 
     def entry(self) -> dict[str, str]:
-        return fields(self._content())
-
-    def _content(self) -> bytes:
-        content, ancillary, _, _ = self.socket.recvmsg(1 << 20, socket.CMSG_SPACE(4))
-        if not ancillary:
-            return content
-        assert content == b""
-        [(_, _, rights)] = ancillary
-        [file] = array.array("i", rights)
-        with os.fdopen(file, "rb") as sealed:
-            with pytest.raises(PermissionError):
-                os.ftruncate(file, 0)
-            sealed.seek(0)
-            return sealed.read()
+        return fields(self.socket.recv(1 << 20))
 
 
 def fields(content: bytes) -> dict[str, str]:
@@ -147,10 +133,10 @@ def test_a_traceback_is_part_of_the_message(journal: Journal, log: logging.Logge
     assert entry["PRIORITY"] == "3"
 
 
-@pytest.mark.parametrize("size", [300_000, 5_000_000])
-def test_a_large_record_goes_as_a_sealed_file(journal: Journal, log: logging.Logger, size: int) -> None:
-    log.info("%s", "x" * size)
-    assert journal.entry()["MESSAGE"] == "x" * size
+@pytest.mark.usefixtures("journal")
+def test_a_record_beyond_a_datagram_goes_to_stderr(handler: JournalHandler, log: logging.Logger) -> None:
+    log.info("%s", "x" * 5_000_000)
+    assert handler._fallback.getvalue() == f"<6>raftkafka.test {'x' * 5_000_000}\n"
 
 
 @pytest.mark.long
