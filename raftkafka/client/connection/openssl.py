@@ -1,7 +1,6 @@
 """Functions of OpenSSL that Python's ssl module does not offer, called in the library that it has loaded. Layer 3.
 
-A Python that links OpenSSL statically may hide these functions. Limits then fail, and the rest is left out with a
-warning.
+A Python that links OpenSSL statically may hide these functions. They are then left out with a warning.
 """
 
 from __future__ import annotations
@@ -18,15 +17,6 @@ _log = logging.getLogger("raftkafka.tls")
 
 _KNOWN_LAYOUT: Final = sys.implementation.name == "cpython" and sys.version_info < (3, 16)
 """In these versions the first field of an SSLContext is the pointer to OpenSSL's SSL_CTX."""
-
-
-def set_tls_1_3_suites(context: ssl.SSLContext, names: Sequence[str]) -> bool:
-    """Return whether TLS 1.3 is now limited to these suites."""
-    if hasattr(context, "set_ciphersuites"):  # since Python 3.15
-        context.set_ciphersuites(":".join(names))
-    elif (library := _library()) is not None:
-        library.SSL_CTX_set_ciphersuites(_pointer_of(context), ":".join(names).encode())
-    return {each["name"] for each in context.get_ciphers() if each["protocol"] == "TLSv1.3"} <= set(names)
 
 
 def name_authorities(context: ssl.SSLContext, certificates: Sequence[bytes]) -> None:
@@ -57,7 +47,7 @@ def _library() -> Any:
         library = ctypes.CDLL(getattr(_ssl, "__file__", None))
         library.OpenSSL_version.restype = ctypes.c_char_p
         library.d2i_X509.restype = ctypes.c_void_p
-        _ = library.SSL_CTX_set_ciphersuites, library.SSL_CTX_add_client_CA, library.X509_free
+        _ = library.SSL_CTX_add_client_CA, library.X509_free
         _ = library.SSL_CTX_get_num_tickets
     except ImportError, OSError, AttributeError:
         return None

@@ -22,7 +22,6 @@ from cryptography.hazmat.primitives.serialization import (
     load_pem_private_key,
 )
 
-from raftkafka.client.connection import openssl
 from raftkafka.client.connection.stores import anchors_of, keys_of, source_of
 from raftkafka.model.errors import ConfigurationError, CorruptionError
 from raftkafka.security.store_entries import certificate_of
@@ -77,11 +76,8 @@ def restrict(context: ssl.SSLContext, settings: TlsSettings) -> None:
         except ssl.SSLError as error:
             names = ", ".join(suites.tls_1_2)
             raise ConfigurationError(f"ssl.cipher.suites: OpenSSL knows none of {names}") from error
-    if suites.tls_1_3 and TLS_1_3 in enabled and not openssl.set_tls_1_3_suites(context, suites.tls_1_3):
-        raise ConfigurationError(
-            "ssl.cipher.suites: this Python cannot limit the suites of TLS 1.3; list all of TLS_AES_256_GCM_SHA384, "
-            "TLS_AES_128_GCM_SHA256 and TLS_CHACHA20_POLY1305_SHA256, or none of them, or use Python 3.15"
-        )
+    if suites.tls_1_3 and TLS_1_3 in enabled:
+        context.set_ciphersuites(":".join(suites.tls_1_3))
 
 
 def present(context: ssl.SSLContext, settings: TlsSettings, keys: Sequence[Store]) -> None:

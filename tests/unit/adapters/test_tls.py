@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from raftkafka.adapters.tls.listener import ListenerTls
-from raftkafka.client.connection import openssl
 from raftkafka.client.connection.security import client_security
 from raftkafka.client.connection.tls import client_context
 from raftkafka.model.errors import ConfigurationError
@@ -125,13 +124,6 @@ def test_limits_hold_at_either_end(keys, version, suite):
 def test_a_suite_that_is_not_listed_is_refused(other):
     with pytest.raises(ssl.SSLError):
         connect(replace(SERVER, ciphers=("TLS_AES_128_GCM_SHA256",)), replace(CLIENT, ciphers=(other,)))
-
-
-@pytest.mark.skipif(hasattr(ssl.SSLContext, "set_ciphersuites"), reason="this Python needs no help")
-def test_a_limit_that_cannot_be_applied_is_refused(monkeypatch):
-    monkeypatch.setattr(openssl, "_library", lambda: None)
-    with pytest.raises(ConfigurationError, match=r"this Python cannot limit the suites of TLS 1\.3"):
-        client_context(replace(CLIENT, ciphers=("TLS_AES_128_GCM_SHA256",)))
 
 
 def test_ssl_protocol_limits_clients_only():
