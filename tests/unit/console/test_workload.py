@@ -41,7 +41,6 @@ async def test_many_decoders_share_one_slice(monkeypatch):
 
 
 async def test_kept_batches_are_freed_when_nothing_is_read(monkeypatch):
-    monkeypatch.setattr(workload, "KEPT_S", 0.01)
     shared, cursor = Workload(), Cursor(bytes(encode_values([b"v"], timestamp_ms=1, compression=GZIP)), 0)
     key = T0, cursor.batch[0]
     async with shared.portion(T0, cursor, Wanted(1)):
@@ -51,6 +50,8 @@ async def test_kept_batches_are_freed_when_nothing_is_read(monkeypatch):
         return shared.portions._sections.get(key) is None
 
     assert kept.get(key) is not None
+    monkeypatch.setattr(workload, "KEPT_S", 0)
+    await shared.portions.run(lambda: None)
     await eventually(is_freed, "the batch is freed")
 
 
