@@ -110,6 +110,7 @@ class _Attempt:
 
     Raises:
         RetryLater: the job is for another worker, or is a copy that must pass the rate of its queue.
+        LookupError: the job is for another worker, and is serial.
     """
 
     def __init__(self, record: ShareRecord, call: Call) -> None:
@@ -153,11 +154,14 @@ class _Attempt:
                 _log.warning(text, self.call, attempt, retry.delay, exc_info=shortened(error))
             raise retry from error
 
-    def _for_another_worker(self, why: str) -> RetryLater:
+    def _for_another_worker(self, why: str) -> Exception:
         _log.warning("this worker %s, so %s is left for another one", why, self.call)
+        error = LookupError(f"this worker {why}")
+        if is_serial(self._record.headers):
+            return error  # the job keeps its place, and so cannot wait in a schedule
         wait_s = min(UNKNOWN_FIRST_S << min(self._record.attempt - 1, UNKNOWN_ATTEMPTS), UNKNOWN_MAX_S)
         retry = RetryLater(wait_s, attempts=UNKNOWN_ATTEMPTS)
-        retry.__cause__ = LookupError(f"this worker {why}")
+        retry.__cause__ = error
         return retry
 
 

@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from raftkafka.client.jobs.arguments import Inspection, NotJsonError, TooLargeError, with_tuples
+from raftkafka.client.jobs.decoding import decoded
 from raftkafka.client.share.errors import RejectRecord
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.queues import QUEUE_PREFIX
@@ -92,8 +93,8 @@ class Call(NamedTuple):
 def call_in(value: bytes | None) -> Call:
     """Raises RejectRecord, because no later attempt could read the record either."""
     try:
-        fields = json.loads(value or b"")
-    except (ValueError, RecursionError) as error:
+        fields = decoded(value or b"")
+    except ValueError as error:
         raise RejectRecord(f"the record is no job of a task, because it is not JSON: {error}") from None
     if type(fields) is not dict:
         fields = {}
@@ -103,7 +104,7 @@ def call_in(value: bytes | None) -> Call:
     if (tuples := fields.get("tuples")) is not None:
         try:
             *args, kwargs = with_tuples([*args, kwargs], frozenset(tuples))
-        except (TypeError, RecursionError) as error:
+        except TypeError as error:
             raise RejectRecord(f"the record is no job of a task, because of its tuples: {error}") from None
     application, enqueued_ms = fields.get("application"), fields.get("enqueued_ms")
     is_time = type(enqueued_ms) is int and 0 <= enqueued_ms <= DUE_MAX_MS

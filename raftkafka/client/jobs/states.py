@@ -108,7 +108,7 @@ class FoundJob(NamedTuple):
         )
 
     def dead(self, letter: DeadLetter) -> FoundJob:
-        mark = None if letter.source is None else retry_mark(letter.source.topic, letter.headers)
+        mark = retry_mark(self.topic, letter.headers)
         attempts = (self.attempts if mark is None else mark.attempts) + (letter.delivery_count or 0)
         place, offset, time_ms = letter.partition, letter.offset, letter.timestamp_ms
         return FoundJob(self.call, self.topic, JobState.DEAD, place, offset, time_ms, attempts, None, letter)
@@ -133,7 +133,7 @@ def job_in(topic: str, place: TopicPartition, record: Record) -> FoundJob | None
     except RejectRecord:
         return None
     target = owner_of(place.topic)
-    mark, due = retry_mark(target, record.headers), dict(record.headers).get(DUE_HEADER) or b""
+    mark, due = retry_mark(topic, record.headers), dict(record.headers).get(DUE_HEADER) or b""
     state = JobState.RETRYING if target.startswith(RETRY_PREFIX) or mark else JobState.DELAYED
     due_ms = int(due) if len(due) == DUE_DIGITS and due.isdigit() else None
     job = FoundJob(call, topic, state, place, record.offset, record.timestamp_ms, mark.attempts if mark else 0, due_ms)

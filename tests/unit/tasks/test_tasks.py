@@ -266,6 +266,17 @@ def test_a_record_that_is_no_job_is_rejected(value):
         run_job(record_of(value))
 
 
+@pytest.mark.parametrize("wrap", [lambda inner: [inner], lambda inner: {"[": inner}], ids=["list", "dict"])
+def test_a_worker_takes_the_same_depth_as_enqueue(wrap):
+    value = 0.5
+    for _ in range(100):
+        value = wrap(value)
+    encoded = Call("1", "t", [value], {"also": value}).encoded()
+    assert call_in(encoded)[2:4] == ([value], {"also": value})
+    with pytest.raises(RejectRecord, match="more than 100 levels"):
+        call_in(encoded.replace(b"0.5", b"[]", 1))
+
+
 def test_an_unknown_task_is_not_imported_and_waits_for_a_day(tmp_path):
     job = {"id": "1", "task": "os.mkdir", "args": [str(tmp_path / "made")], "kwargs": {}, "newer": "field"}
     waits = []
