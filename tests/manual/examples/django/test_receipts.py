@@ -19,11 +19,12 @@ DAY = timedelta(days=1)
 
 
 @pytest.fixture
-def cluster(rk_cluster, monkeypatch):
+def cluster(rk_cluster, monkeypatch, tmp_path_factory):
     cluster = rk_cluster(topics=[TOPIC])
     cluster.configure_group(GROUP, {"share.retry.backoff.ms": "0"})  # the test need not wait
     monkeypatch.setenv("RK_BOOTSTRAP_SERVER", cluster.bootstrap)
     monkeypatch.setenv("DJANGO_SETTINGS_MODULE", "settings")
+    monkeypatch.setenv("SHOP_DATABASE", str(tmp_path_factory.getbasetemp() / "shop.sqlite3"))
     yield cluster
     shared_producer().stop()
 
@@ -104,6 +105,12 @@ def test_get_result_has_the_value_or_the_error(tasks, work, tmp_path):
     with pytest.raises(Exception, match="missing") as raised:
         tasks.total.get_result("missing")
     assert raised.typename == "TaskResultDoesNotExist"
+
+
+def test_each_job_of_raftkafkas_own_tasks_gets_a_working_connection(tasks, work):
+    stock = import_module("stock.tasks")
+    jobs = stock.count.enqueue_many([()] * 10) + stock.acount.enqueue_many([()] * 10)
+    assert [each.result(60) for each in jobs] == [7] * 20
 
 
 def test_a_function_that_is_no_task_is_not_called(work, tmp_path):

@@ -1,11 +1,8 @@
 from pathlib import Path
 
-from raftkafka.tasks import RetryLater
+from django.tasks import signals, task
 
-try:
-    from django.tasks import signals, task
-except ImportError:  # before Django 6
-    from django_tasks import signals, task
+from raftkafka.tasks import RetryLater
 
 
 @task
