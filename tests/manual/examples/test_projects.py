@@ -11,10 +11,14 @@ from pathlib import Path
 
 import pytest
 
+from deploy import interpreters
+from raftkafka.testing import BlockingCluster
 from tests.support.paths import ROOT
 
 HERE = Path(__file__).parent
 PROJECTS = sorted(each.parent.name for each in HERE.glob("*/pytest.ini"))
+OLDER = [each for each in PROJECTS if (HERE / each / ".python-version").exists()]
+"""Their libraries have no build for our Python yet."""
 COMMAND_TIMEOUT_S = 300
 
 
@@ -43,12 +47,11 @@ def new_environment(directory: Path) -> Path:
     return directory / "bin" / "python"
 
 
-@pytest.mark.release
-@pytest.mark.timeout(3 * COMMAND_TIMEOUT_S)
-@pytest.mark.parametrize("name", PROJECTS)
-def test_the_project_passes_its_tests(name: str, tmp_path: Path) -> None:
-    project = shutil.copytree(HERE / name, tmp_path / "project", ignore=shutil.ignore_patterns(".*", "__pycache__"))
-    python = new_environment(tmp_path / "venv")
+def copy_of(name: str, tmp_path: Path) -> Path:
+    return shutil.copytree(HERE / name, tmp_path / "project", ignore=shutil.ignore_patterns(".*", "__pycache__"))
+
+
+def check_project(project: Path, python: Path, tmp_path: Path) -> None:
     installed = run(project, python, "pip", "install", "--no-compile", "-r", "requirements.txt")
     if installed.returncode and run(tmp_path, python, "pip", "download", "--no-deps", "pytest").returncode:
         pytest.skip("needs the pinned packages from a registry, which does not answer")
@@ -57,6 +60,35 @@ def test_the_project_passes_its_tests(name: str, tmp_path: Path) -> None:
     tested = run(project, python, "pytest", "--timeout=120", f"--basetemp={tmp_path / 'temporary'}")
     assert tested.returncode == 0, tested.stdout
     assert "skipped" not in tested.stdout.splitlines()[-1]
+
+
+@pytest.mark.release
+@pytest.mark.timeout(3 * COMMAND_TIMEOUT_S)
+@pytest.mark.parametrize("name", [each for each in PROJECTS if each not in OLDER])
+def test_the_project_passes_its_tests(name: str, tmp_path: Path) -> None:
+    check_project(copy_of(name, tmp_path), new_environment(tmp_path / "venv"), tmp_path)
+
+
+@pytest.mark.release
+@pytest.mark.timeout(3 * COMMAND_TIMEOUT_S)
+@pytest.mark.parametrize("name", OLDER)
+def test_the_project_passes_on_its_own_python(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    version = (HERE / name / ".python-version").read_text(encoding="utf-8").strip()
+    interpreter = interpreters.find().get(version) or interpreters.install(version)
+    python = interpreters.create_environment(interpreter, tmp_path / "venv")
+    with BlockingCluster() as cluster:
+        monkeypatch.setenv("RK_BOOTSTRAP_SERVER", cluster.bootstrap)
+        check_project(copy_of(name, tmp_path), python, tmp_path)
+
+
+@pytest.mark.release
+@pytest.mark.timeout(3 * COMMAND_TIMEOUT_S)
+def test_the_django_project_passes_with_the_backport_of_tasks(tmp_path: Path) -> None:
+    project = copy_of("django", tmp_path)
+    (project / "requirements.txt").write_text("django==5.2.20\ndjango-tasks==0.12.0\n", encoding="utf-8")
+    tasks = project / "shop/tasks.py"
+    tasks.write_text(tasks.read_text(encoding="utf-8").replace("django.tasks", "django_tasks"), encoding="utf-8")
+    check_project(project, new_environment(tmp_path / "venv"), tmp_path)
 
 
 @pytest.mark.core

@@ -9,13 +9,14 @@ def add_payment(payment, state):
     return {"balance": balance}
 
 
-def create_app(servers, state_dir, guarantee="exactly-once"):
+def create_app(servers, bank, state_dir, guarantee="exactly-once"):
     app = Application(
         broker_address=servers,
-        consumer_group="balances",
+        consumer_group=f"{bank}.balances",
         auto_offset_reset="earliest",
         processing_guarantee=guarantee,
         state_dir=state_dir,
     )
-    app.dataframe(app.topic("payments")).apply(add_payment, stateful=True).to_topic(app.topic("balances"))
+    payments, balances = app.topic(f"{bank}.payments"), app.topic(f"{bank}.balances")
+    app.dataframe(payments).apply(add_payment, stateful=True).to_topic(balances)
     return app
