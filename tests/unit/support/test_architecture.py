@@ -98,11 +98,12 @@ def test_a_forbidden_import_is_found(path, text):
         pytest.param(r"def (eventually|wait_until)\(", {"tests/support/waiting.py"}, id="wait"),
         pytest.param(
             r'"-m", "raftkafka\.cli\.main"',
-            # The other two are programs of users, which have no support/.
+            # The others are programs of users, which have no support/.
             {
                 "tests/support/rk.py",
                 "tests/integration/testing/test_testing_plugin.py",
                 "tests/manual/examples/django/test_receipts.py",
+                "tests/manual/examples/shop/test_workers.py",
             },
             id="rk",
         ),
