@@ -14,8 +14,10 @@ from raftkafka.client.types import Headers
 from raftkafka.model.job_keys import SERIAL_HEADER, SINCE_HEADER, UNIQUE_HEADER
 from raftkafka.model.queues import KEYS_CONFIG, RATE_CONFIG
 from raftkafka.model.rates import RATE_FORM, rate_in
+from raftkafka.record.build import estimated_size
 
 KEYED_PARTITION: Final = 0
+_OFFSET_MAX: Final = 2**63 - 1
 
 
 class Rules(NamedTuple):
@@ -48,6 +50,10 @@ class Rules(NamedTuple):
             SINCE_HEADER: None if since is None else b"%d" % since,
         }
         return tuple([each for each in values.items() if each[1] is not None])
+
+    def added_bytes(self, key: bytes | None) -> int:
+        """The most that the key and the headers add to a job's record."""
+        return estimated_size(key, None, self.headers(since=_OFFSET_MAX)) if self.is_keyed else 0
 
 
 NO_RULES: Final = Rules()

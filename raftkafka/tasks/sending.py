@@ -76,13 +76,13 @@ class Sending:
     ) -> None:
         self._topic = topic
         self._calls = calls
-        self._values = [each.encoded() for each in calls]
         self._delay = delay
         self._at = at
         self._timeout_s = timeout_s
         self._rules = rules
         self._keys = keys or [None] * len(calls)
         self._headers: Headers = rules.headers()
+        self._values = [call.encoded(rules.added_bytes(key)) for call, key in zip(calls, self._keys, strict=True)]
         self._enqueued: list[Enqueued] = []
 
     def wait(self) -> list[Enqueued]:

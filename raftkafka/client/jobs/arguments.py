@@ -6,6 +6,7 @@ only what its base class has. Arrays are numbered in the order of their opening 
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Collection, Iterator
 from itertools import count
 from math import isfinite
@@ -13,6 +14,9 @@ from typing import Any, Final
 
 DEPTH_MAX: Final = 100
 """How deeply lists and dicts may nest. It also ends the check of a value that contains itself."""
+_DIGITS_MAX: Final = sys.int_info.default_max_str_digits
+"""A worker's decoder refuses a longer number."""
+_INT_END: Final = 10**_DIGITS_MAX
 
 
 class NotJsonError(Exception):
@@ -37,7 +41,11 @@ class Inspection:
         self._room -= 1 + (len(value) if kind is str else value.bit_length() // 4 if kind is int else 0)
         if self._room < 0:
             raise TooLargeError
-        if kind is str or kind is int or kind is bool or value is None:
+        if kind is str or kind is bool or value is None:
+            return
+        if kind is int:
+            if abs(value) >= _INT_END:
+                raise NotJsonError(f"an int of more than {_DIGITS_MAX} digits")
             return
         if kind is float:
             if not isfinite(value):

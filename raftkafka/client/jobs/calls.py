@@ -54,8 +54,8 @@ class Call(NamedTuple):
     def __str__(self) -> str:
         return f"job {self.id[:NAME_MAX_CHARS]} of {self.task[:NAME_MAX_CHARS]}"
 
-    def encoded(self) -> bytes:
-        """The task comes first, because lists show the beginning of a value.
+    def encoded(self, beside_bytes: int = 0) -> bytes:
+        """The task comes first, because lists show the beginning of a value. `beside_bytes` are its key and headers.
 
         Raises:
             TypeError: names the argument that is not JSON.
@@ -65,7 +65,7 @@ class Call(NamedTuple):
         extras = {"application": self.application, "enqueued_ms": self.enqueued_ms, "tuples": self._tuples()}
         fields |= {name: each for name, each in extras.items() if each}
         value = json_bytes(fields)
-        if len(value) > JOB_MAX_BYTES:
+        if len(value) + beside_bytes > JOB_MAX_BYTES:
             raise self._too_large()
         return value
 

@@ -152,6 +152,7 @@ def circle():
         (HTTPStatus.OK, "a value of type HTTPStatus"),
         (WaitingJob("", [], {}, 0), "a value of type WaitingJob"),
         (circle(), "more than 100 levels"),
+        ([10**4300], "an int of more than 4300 digits"),
     ],
 )
 def test_an_argument_that_is_not_json_is_refused(queue, value, found):
@@ -186,6 +187,17 @@ def test_text_takes_its_bytes_in_utf_8_and_a_larger_job_is_refused(queue):
         with pytest.raises(ApiError, match="MESSAGE_TOO_LARGE: a job of task"):
             note.enqueue(value)
     assert len(queue.jobs) == 1
+
+
+@task(serial="key")
+def by_key(key):
+    pass
+
+
+def test_a_key_that_makes_one_job_too_large_keeps_all_of_them_out(queue):
+    with pytest.raises(ApiError, match="MESSAGE_TOO_LARGE: a job of task"):
+        by_key.enqueue_many([("a",), ("k" * 600_000,)])
+    assert not queue.jobs
 
 
 @task
