@@ -93,9 +93,8 @@ bench: $(VENV)/.installed ## throughput and latency on this machine
 dist: $(VENV)/.installed ## an archive for machines without a registry, in dist/
 	@$(BIN)/python deploy/dist.py
 
-# Each wheel gets a smoke test. PYTHONS="3.12 3.14" selects interpreters.
-wheels: $(VENV)/.installed-wheels ## a manylinux wheel for each Python, in dist/wheels
-	@$(BIN)/python -m deploy.wheels $(PYTHONS)
+wheels: $(VENV)/.installed-wheels ## a manylinux wheel with a smoke test, in dist/wheels
+	@$(BIN)/python -m deploy.wheels
 
 clean: ## remove build output and caches, but keep .venv
 	@rm -rf .demo .pytest_cache .mypy_cache .ruff_cache .import_linter_cache .hypothesis build dist

@@ -58,7 +58,7 @@ EPOCH: Final = 1577836800
 
 
 class DistError(Exception):
-    """The build has failed. The message is one line."""
+    """A build, or a test of its result, has failed. The message is one line."""
 
 
 def main() -> int:
@@ -90,10 +90,10 @@ def build(output: Path) -> Path:
         return pack(content, output, version=version)
 
 
-def copy_sources(source: Path, names: tuple[str, ...] = SOURCES) -> None:
-    """Copy these parts of the checkout to the new directory `source`, without the output of earlier builds."""
+def _copy_sources(source: Path) -> None:
+    """Copy the package's sources to the new directory `source`, without the output of earlier builds."""
     source.mkdir()
-    for name in names:
+    for name in SOURCES:
         origin = ROOT / name
         if origin.is_dir():
             shutil.copytree(origin, source / name, ignore=shutil.ignore_patterns("__pycache__", "*.so", "*.py[cod]"))
@@ -101,12 +101,10 @@ def copy_sources(source: Path, names: tuple[str, ...] = SOURCES) -> None:
             shutil.copy(origin, source / name)
 
 
-def make_wheels(
-    source: Path, wheels: Path, *options: str, python: str | Path = sys.executable, extras: str = ""
-) -> None:
+def make_wheels(source: Path, wheels: Path, *options: str, extras: str = "") -> None:
     """Build raftkafka's wheel from a copy of the sources, and fetch the wheels of its locked dependencies."""
-    copy_sources(source)
-    pip = [python, "-m", "pip", "--disable-pip-version-check", "--quiet"]
+    _copy_sources(source)
+    pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "--quiet"]
     # The link commands of pyenv and conda would put a library path of this machine into the modules.
     linker = {"LDSHARED": f"{os.environ.get('CC', 'cc')} -shared -pthread"} if sys.platform == "linux" else {}
     built = subprocess.run(
@@ -119,19 +117,17 @@ def make_wheels(
         raise DistError("pip could not build or fetch the wheels, see above")
 
 
-def version_of(wheels: Path, *, compiled: bool = True) -> str:
+def version_of(wheels: Path) -> str:
     """Check that raftkafka's wheel is complete, and return its version."""
     [ours] = wheels.glob("raftkafka-*.whl")
     with zipfile.ZipFile(ours) as wheel:
         names = wheel.namelist()
     if missing := sorted(_files() - set(names)):
         raise DistError(f"the wheel lacks {missing[0]}" + (f" and {len(missing) - 1} more" if missing[1:] else ""))
-    for source in sorted(ROOT.glob("raftkafka/compiled/*/*.c")) if compiled else ():
+    for source in sorted(ROOT.glob("raftkafka/compiled/*/*.c")):
         prefix = source.relative_to(ROOT).as_posix().removesuffix("c")
         if not any(name.startswith(prefix) and name.endswith(".so") for name in names):
-            raise DistError(
-                f"{prefix}c was not compiled: a C compiler and Python's headers are needed (apt install gcc python3-dev)"
-            )
+            raise DistError(f"{prefix}c was not compiled: it needs CPython 3.15 with its headers, and a C compiler")
     return ours.name.split("-")[1]
 
 

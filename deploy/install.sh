@@ -16,7 +16,7 @@ usage: install.sh [BUNDLE] [--from archive|checkout|registry] [--version X] [--p
   --from      install from the wheels beside this script, the enclosing checkout, or pip's registry
               (default: the first that is available)
   --version   the version to install from the registry
-  --python    the interpreter to use: 3.11 or newer, with venv (default: the first that fits)
+  --python    the interpreter to use: 3.15 or newer, with venv (default: the first that fits)
   --dry-run   only print what would be done
 
 With a bundle:

@@ -6,32 +6,35 @@ os_field() { sed -n "s/^$1=//p" "${OS_RELEASE:-/etc/os-release}" 2>/dev/null | t
 
 # remedy python|venv|compiler|PACKAGE [PYTHON]: the command that installs it
 remedy() {
-  local system release name=python3
-  system=" $(os_field ID) $(os_field ID_LIKE) " release=$(os_field VERSION_ID)
-  [[ ! ${2:-} ]] || name=$("$2" -c 'import sys; print("python%d.%d" % sys.version_info[:2])')
+  local system name=''
+  system=" $(os_field ID) $(os_field ID_LIKE) "
+  # Packages complete only the distribution's own Python. Other builds come with venv and headers.
+  [[ ! ${2:-} ]] || name=$("$2" -c 'import sys; print("python%d.%d" % sys.version_info[:2] if sys.base_prefix == "/usr" else "")')
+  if [[ $1 == python || ($1 == venv && ! $name) ]]; then
+    if [[ $(os_field ID) == fedora ]]; then
+      echo "dnf install python3.15"
+    elif [[ $(apt-cache show python3.15-venv 2>/dev/null) == Package:* ]]; then
+      echo "apt install python3.15 python3.15-venv"
+    else
+      echo "install Python 3.15 with venv as /usr/local/bin/python3.15 (see docs/operations/platforms.md)"
+    fi
+    return
+  fi
   case $system in
     *' debian '* | *' ubuntu '*)
-      case $1:$release in
-        python:22.04) echo "apt install python3.11 python3.11-venv" ;;
-        python:1[01] | python:1[68].04 | python:20.04) echo "upgrade to Debian 12 or Ubuntu 22.04" ;;
-        python:*) echo "apt install python3 python3-venv" ;;
-        venv:*) echo "apt install $name-venv" ;;
-        compiler:*) echo "apt install gcc libc6-dev $name-dev" ;;
+      case $1 in
+        venv) echo "apt install $name-venv" ;;
+        compiler) echo "apt install gcc libc6-dev${name:+ $name-dev}" ;;
         *) echo "apt install $1" ;;
       esac ;;
     *' rhel '* | *' fedora '* | *' centos '*)
-      # Releases 8 and 9, and Amazon Linux 2023, have a newer Python only beside their own.
-      [[ ${release%%.*} =~ ^(8|9|2023)$ ]] || name=python3
-      case $1:${release%%.*} in
-        python:8 | python:9 | python:2023) echo "dnf install python3.12" ;;
-        python:*) echo "dnf install python3" ;;
-        venv:*) echo "dnf install $name-pip" ;;
-        compiler:*) echo "dnf install gcc $name-devel" ;;
+      case $1 in
+        venv) echo "dnf install $name-pip" ;;
+        compiler) echo "dnf install gcc${name:+ $name-devel}" ;;
         *) echo "dnf install $1" ;;
       esac ;;
     *)
       case $1 in
-        python | venv) echo "install Python 3.11 or newer, with venv" ;;
         compiler) echo "install a C compiler and Python's headers" ;;
         *) echo "install $1" ;;
       esac ;;
@@ -41,14 +44,15 @@ remedy() {
 has_ensurepip() { "$1" -c 'import ensurepip, venv' 2>/dev/null; }
 
 # Why a service cannot use this interpreter. Units run with ProtectHome=yes, so they see none in a home directory (pyenv, uv).
+# The program runs on any Python, including 2.7.
 unfit() {
   command -v "$1" >/dev/null || { echo "$1 is not installed"; return; }
   "$1" -c '
 import os, sys
 name = sys.executable
 seen = [os.path.realpath(name), getattr(sys, "base_prefix", "")]
-if sys.version_info < (3, 11):
-    print("%s is Python %d.%d, 3.11 or newer is needed" % (name, sys.version_info[0], sys.version_info[1]))
+if sys.version_info < (3, 15):
+    print("%s is Python %d.%d, 3.15 or newer is needed" % (name, sys.version_info[0], sys.version_info[1]))
 elif any(each.startswith(("/home/", "/root/", "/run/user/", "/tmp/", "/var/tmp/")) for each in seen):
     print("%s is in a directory that services do not see: %s" % (name, seen[0]))
 ' 2>/dev/null </dev/null || echo "$1 does not run"
@@ -56,8 +60,12 @@ elif any(each.startswith(("/home/", "/root/", "/run/user/", "/tmp/", "/var/tmp/"
 
 # choose_python [CANDIDATE]: prints the path of the first interpreter that fits, preferably one with ensurepip; or fails with the reason
 choose_python() {
-  local candidates=(python3 /usr/bin/python3 python3.15 python3.14 python3.13 python3.12 python3.11) each problem first='' chosen=''
-  [[ ! ${1:-} ]] || candidates=("$1")
+  local candidates=("${1:-}") each problem first='' chosen=''
+  if [[ ! ${1:-} ]]; then
+    # The first of a name on the PATH may be pyenv's, and the PATH of sudo may lack /usr/local/bin.
+    mapfile -t candidates < <(PATH=$PATH:/usr/local/bin:/usr/bin type -aP python3.15 python3)
+    ((${#candidates[@]})) || candidates=(python3.15)
+  fi
   for each in "${candidates[@]}"; do
     problem=$(unfit "$each")
     first=${first:-$problem}

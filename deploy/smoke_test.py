@@ -15,7 +15,7 @@ from raftkafka.testing import BlockingCluster
 def main() -> None:
     assert Path(raftkafka.__file__).is_relative_to(sys.prefix), f"{raftkafka.__file__} is not the installed package"
     assert compiled.modules(), "the stubs of the compiled modules are missing"
-    for name in compiled.modules() if compiled.suits_interpreter() else ():
+    for name in compiled.modules():
         obstacle = compiled.obstacle(name)
         # A Python that hides its OpenSSL is not the wheel's fault.
         assert obstacle is None or "OpenSSL 3" in obstacle, f"{name}: {obstacle}"

@@ -1,7 +1,7 @@
 # The larger checks, one at a time. `make ci-parts`, `make nightly` and `make release-check` run them as parts (tools/checks/).
 
 .PHONY: test-all sim enumerate mutants sim-bugs sim-bugs-broker sim-bugs-others sim-raft fuzz fuzz-compiled chaos
-.PHONY: test-console test-alerts test-runbooks test-systemd test-containers test-chart test-upgrade test-pythons
+.PHONY: test-console test-alerts test-runbooks test-systemd test-containers test-chart test-upgrade
 .PHONY: test-floors test-applications test-machines
 
 # Tests whose programs are missing are skipped.
@@ -54,10 +54,6 @@ chaos: $(VENV)/.installed-test ## real processes under faults
 # Screenshots go to tests/integration/console/screenshots.
 test-console: $(VENV)/.installed-browser ## every flow of the console in Chromium
 	$(call pytest,tests/integration/console tests/unit/console)
-
-# PYTHONS="3.12 3.14t" selects interpreters.
-test-pythons: $(VENV)/.installed ## a core of the tests on every available Python
-	@$(BIN)/python -m tests.deployment.platforms.pythons $(PYTHONS)
 
 test-floors: $(VENV)/.installed-test $(VENV)/.installed-lock ## the tests with the lowest allowed dependencies
 	@$(BIN)/python -m tests.deployment.platforms.floors

@@ -67,7 +67,7 @@ $(BIN)/pip:
 	@if ! "$(PYTHON)" -c 'import ensurepip, venv' 2>/dev/null; then \
 		version=$$("$(PYTHON)" -c 'import sys; print("%d.%d" % sys.version_info[:2])'); \
 		echo "$(PYTHON) cannot make virtual environments here." >&2; \
-		echo "On Debian and Ubuntu: apt install python3-venv python3-pip (or python$$version-venv)." >&2; \
+		echo "On Debian and Ubuntu: apt install python$$version-venv" >&2; \
 		exit 1; \
 	fi
 	@"$(PYTHON)" -m venv $(VENV)

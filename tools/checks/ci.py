@@ -158,11 +158,6 @@ PARTS = with_pytest(
             needs=".tools/stores",
             inputs=_inputs(f"{_STORES} storage/tier storage/backup broker/tiering broker/backup"),
         ),
-        Part(
-            "newest-python",
-            commands=("python -m tests.deployment.platforms.pythons --short 3.15",),
-            inputs=_inputs("compiled", "deploy/interpreters.py tests/deployment/platforms"),
-        ),
         Part("upgrade", tests="compatibility/test_upgrade.py"),
         Part(
             "runbooks",

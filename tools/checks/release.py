@@ -13,7 +13,6 @@ LIMIT_S = 8 * 3600
 """A patient part may wait for most of the run."""
 ENVIRONMENT = ci.ENVIRONMENT
 
-PYTHONS = ("3.11", "3.12", "3.13", "3.14", "3.15")
 _PREVIOUS = "python -m tests.compatibility.previous"
 _KAFKAS = "jars-kafka-4.4 jars-kafka-2.8 jars-kafka-2.4"
 
@@ -37,15 +36,13 @@ OWN_PARTS = with_pytest(
         Part("previous-pages", commands=(f"{_PREVIOUS} pages",)),
         Part("previous-examples", commands=(f"{_PREVIOUS} examples",)),
         Part("machines-upgrade", commands=("python -m tests.deployment.machines --only upgrade",)),
-        Part("wheels", commands=(f"make wheels PYTHONS='{' '.join(PYTHONS)}'",), needs=".venv/.installed-wheels"),
+        Part("wheels", commands=("make wheels",), needs=".venv/.installed-wheels"),
         Part("floors", commands=("make test-floors",), needs=".venv/.installed-lock"),
         Part("applications", commands=("make test-applications",)),
         Part("runbooks", tests="manual/runbooks", needs="jars-kafka-4.4 jars-mirror-4.3"),
         Part("pages", tests="manual/pages", needs="jars-kafka-4.4"),
         Part("examples", tests="manual/examples deployment/platforms"),
         Part("alerts", commands=("python -m tests.manual.alerts.run",)),
-        # The part `floors` has the oldest Python.
-        Part("pythons", commands=(f"python -m tests.deployment.platforms.pythons {' '.join(PYTHONS[1:])}",)),
         Part("systemd", commands=("python -m tests.deployment.systemd",)),
         Part("machines", commands=("python -m tests.deployment.machines --only life",)),
         Part(

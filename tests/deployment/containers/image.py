@@ -1,6 +1,7 @@
 """Builds deploy/Containerfile without a registry, and caches the result by the content of its sources. Needs root.
 
-The base is a minimal Debian from this machine's package sources. RAFTKAFKA_BASE_IMAGE names another one for buildah.
+The base is a minimal Debian from this machine's package sources, with Python from conda-forge.
+RAFTKAFKA_BASE_IMAGE names another one for buildah.
 """
 
 from __future__ import annotations
@@ -18,10 +19,11 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
+from deploy import interpreters
 from tests.support.paths import ROOT
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "raftkafka" / "image"
-TOOLS = ("mmdebstrap", "buildah", "runc", "ip", "unshare")
+TOOLS = ("mmdebstrap", "buildah", "runc", "ip", "unshare", "micromamba")
 
 _SOURCES = (
     ".dockerignore",
@@ -37,6 +39,7 @@ _SOURCES = (
 _BUILDAH = ("buildah", "--root", str(CACHE / "storage"), "--runroot", str(CACHE / "run"))
 _SLIM = ("exclude=/usr/share/man/*", "exclude=/usr/share/locale/*", "exclude=/usr/share/doc/*", "include=/usr/share/doc/*/copyright")  # fmt: skip
 _APT_SOURCES = ("sources.list", "sources.list.d/debian.sources", "sources.list.d/ubuntu.sources")
+_PYTHON = "3.15"
 _UNUSED_KEPT_S = 2 * 3600
 
 
@@ -101,7 +104,7 @@ def _remove_unused() -> None:
 def _build(directory: Path) -> None:
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir()
-    options = ["--build-arg", f"BASE={os.environ.get('RAFTKAFKA_BASE_IMAGE') or _debian()}"]
+    options = ["--build-arg", f"BASE={os.environ.get('RAFTKAFKA_BASE_IMAGE') or _base()}"]
     # The build reaches the package index as this machine does.
     if index := os.environ.get("PIP_INDEX_URL"):
         options += ["--build-arg", f"PIP_INDEX_URL={index}"]
@@ -120,10 +123,10 @@ def _build(directory: Path) -> None:
     (directory / "config.new").rename(directory / "config.json")
 
 
-def _debian() -> str:
-    """The name of a base image like Debian's slim one."""
+def _base() -> str:
+    """The name of a base image like Python's slim one."""
     release = platform.freedesktop_os_release()["VERSION_CODENAME"]
-    name, archive = f"base-{release}", CACHE / f"base-{release}.tar"
+    name, archive = f"python-{_PYTHON}-{release}", CACHE / f"base-{release}.tar"
     if not archive.exists():
         lists = [Path("/etc/apt", each) for each in _APT_SOURCES]
         sources = [str(each) for each in lists if each.exists() and each.stat().st_size][-1:]
@@ -131,8 +134,13 @@ def _debian() -> str:
         _run("mmdebstrap", "--variant=apt", *[f"--dpkgopt=path-{each}" for each in _SLIM], release, str(unfinished), *sources)  # fmt: skip
         unfinished.rename(archive)
     if f"/{name}\n" not in _run(*_BUILDAH, "images", "--format", "{{.Name}}") + "\n":
+        python = interpreters.install(_PYTHON)
         container = _run(*_BUILDAH, "from", "scratch")
         _run(*_BUILDAH, "add", container, str(archive), "/")
+        # In /usr/local, its libraries would hide Debian's.
+        _run(*_BUILDAH, "add", container, str(python.parents[1]), "/opt/conda")
+        link = ("ln", "-s", "/opt/conda/bin/python3", "/usr/local/bin/")
+        _run(*_BUILDAH, "run", "--isolation", "chroot", container, *link)
         _run(*_BUILDAH, "commit", "--rm", container, name)
     return name
 

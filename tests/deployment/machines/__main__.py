@@ -13,14 +13,13 @@ from tests.deployment.machines.life import Life
 from tests.deployment.machines.logins import why_no_logins
 from tests.deployment.machines.site import Site
 from tests.deployment.machines.story import Story
-from tests.deployment.machines.upgrade import Upgrade
+from tests.deployment.machines.upgrade import Upgrade, previous_archive
 from tests.deployment.systemd.archive import make_archive
 from tests.deployment.systemd.machine import why_no_machine
 from tests.support.console.browser import why_not as why_no_browser
 from tests.support.faults.hosts import why_no_hosts
 from tests.support.monitoring.prometheus_server import why_no_prometheus
 from tests.support.plugins.skips import is_refused
-from tests.support.release import PREVIOUS_RELEASE, release
 
 
 def main() -> int:
@@ -42,7 +41,7 @@ def main() -> int:
             with Site() as site:
                 tell(site, (Story if options.only == "short" else Life)(site, archive).chapters())
         if options.only in (None, "upgrade"):
-            previous = make_archive(Path(scratch, PREVIOUS_RELEASE), release(PREVIOUS_RELEASE).directory)
+            previous = previous_archive(Path(scratch, "previous"))
             with Site() as site:
                 tell(site, Upgrade(site, archive, previous).chapters())
     print(f"\npassed in {time.monotonic() - began:.0f} s", flush=True)

@@ -32,7 +32,7 @@ class Administrator:
         self.run("rm -rf wheel venv")
         unpack(archive, self._site.admin, "wheel")
         install = "venv/bin/pip install --quiet --no-index --no-compile --find-links wheel/wheels 'raftkafka[registry]'"
-        self.run(f"python3 -m venv venv && {install} && rm -r wheel && ln -sf /root/venv/bin/rk /usr/local/bin/rk")
+        self.run(f"python3.15 -m venv venv && {install} && rm -r wheel && ln -sf /root/venv/bin/rk /usr/local/bin/rk")
 
     def follow(self, commands: Sequence[str]) -> str:
         """Return the output of the last command."""

@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 from typing import Final
 
-from tests.deployment.systemd.machine import Machine
+from tests.deployment.systemd.machine import PYTHON_LINK, Machine
 
 USER: Final = "deployer"
 _CONFIG: Final = (
@@ -40,5 +40,5 @@ def prepare_server(host: Machine, admin: Machine) -> None:
 
 
 def remove_ensurepip(host: Machine) -> None:
-    """Debian's servers lack the package python3-venv."""
-    host.run("bash", "-c", "rm -rf /usr/lib/python3*/ensurepip")
+    """Debian keeps it in a package that servers often lack."""
+    host.run(PYTHON_LINK, "-c", "import ensurepip, shutil; shutil.rmtree(ensurepip.__path__[0])")

@@ -21,8 +21,8 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 from packaging.version import Version
 
-from deploy.dist import ROOT
-from deploy.interpreters import StepError, create_environment, run_on_each, step
+from deploy.dist import ROOT, DistError
+from deploy.steps import WHEELS_ONLY, create_environment, step
 from tools.lock import LOCK, Project, read_project, requirement_sets
 
 BEYOND_CORE: Final = (
@@ -78,10 +78,14 @@ ENVIRONMENTS: Final = (
 
 
 def main() -> int:
-    argparse.ArgumentParser(prog="make test-floors", description=__doc__).parse_args()
-    # Old releases have wheels only for the interpreters of their time.
-    oldest = read_project()["project"]["requires-python"].removeprefix(">=")
-    return run_on_each(run_lowest, [oldest])
+    parser = argparse.ArgumentParser(prog="make test-floors", description=__doc__)
+    parser.parse_args()
+    try:
+        for each in ENVIRONMENTS:
+            _run(each)
+    except DistError as error:
+        parser.exit(1, f"make test-floors: {error}\n")
+    return 0
 
 
 def floors(project: Project, names: Iterable[str]) -> dict[str, Version]:
@@ -96,13 +100,7 @@ def floors(project: Project, names: Iterable[str]) -> dict[str, Version]:
     return found
 
 
-def run_lowest(_: str, interpreter: Path) -> str:
-    for each in ENVIRONMENTS:
-        _run(each, interpreter)
-    return "passed"
-
-
-def _run(environment: Environment, interpreter: Path) -> None:
+def _run(environment: Environment) -> None:
     project = read_project()
     lowest, sets = floors(project, environment.lowest), requirement_sets(project)
     tools = sorted(set(sets["test"]).difference(*[sets[name] for name in environment.without]))
@@ -110,7 +108,7 @@ def _run(environment: Environment, interpreter: Path) -> None:
         scratch = Path(directory)
         # A copy keeps this environment's build out of the checkout.
         source = _copy_checkout(scratch / "source")
-        python = create_environment(interpreter, scratch / "environment")
+        python = create_environment(scratch / "environment")
         pins = _resolve(python, scratch, lowest, tools)
         pip = [python, "-m", "pip", "--disable-pip-version-check", "--quiet", "install", "--no-deps", "--no-compile"]
         step("installing the floors", *pip, "--use-pep517", "--requirement", pins)
@@ -141,7 +139,7 @@ def _resolve(python: Path, scratch: Path, lowest: dict[str, Version], tools: lis
     exact.write_text("".join(f"{name}=={version}\n" for name, version in lowest.items()), encoding="utf-8")
     wanted.write_text("\n".join(tools), encoding="utf-8")
     uv = [sys.executable, "-m", "uv", "pip", "compile", "--quiet", "--python", python, "--output-file", pins, exact]
-    step("resolving the floors, which must fit each other", *uv)
+    step("resolving the floors, which must have wheels and fit each other", *uv, *WHEELS_ONLY)
     shutil.copy(LOCK, pins)  # uv prefers the pins in its output file
     # A Kafka client of the tests may ask for more than a floor. Users do not install it.
     step("resolving the tools of the tests", *uv, wanted, "--overrides", exact)
@@ -152,7 +150,7 @@ def _check_installed(python: Path, lowest: dict[str, Version]) -> None:
     listing = subprocess.check_output([python, "-m", "pip", "--disable-pip-version-check", "list", "--format=json"])
     installed = {canonicalize_name(each["name"]): Version(each["version"]) for each in json.loads(listing)}
     if others := [name for name, floor in lowest.items() if installed.get(name) != floor]:
-        raise StepError(f"not installed at the floor: {', '.join(others)}")
+        raise DistError(f"not installed at the floor: {', '.join(others)}")
     print("installed:", *[f"{name}=={installed[name]}" for name in lowest], flush=True)
 
 

@@ -13,6 +13,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 import uuid
 from collections.abc import Iterator, Mapping, Sequence
@@ -34,6 +35,9 @@ ENVIRONMENT: Final = {
     "LANG": "C.UTF-8",
     "HOME": "/root",
 }
+PYTHON: Final = Path(sys.executable).resolve()
+"""The interpreter behind the tests' virtual environment. A machine has it as `PYTHON_LINK`."""
+PYTHON_LINK: Final = "/usr/local/bin/python3.15"
 _MASKED: Final = (
     "systemd-networkd.service",
     "systemd-resolved.service",
@@ -59,6 +63,13 @@ def why_no_machine() -> str | None:
         missing.add("systemd-sysv")
     if missing:
         return f"needs the packages {', '.join(sorted(missing))}"
+    return why_no_python()
+
+
+def why_no_python() -> str | None:
+    """Why a service cannot use `PYTHON`, or None if it can."""
+    if str(PYTHON).startswith(("/home/", "/root/", "/tmp/")):
+        return f"needs a Python that services can see, not {PYTHON}"
     return None
 
 
@@ -257,6 +268,9 @@ class Machine:
                     shutil.rmtree(path)
                 else:
                     path.unlink()
+        if Path(PYTHON_LINK) != PYTHON:
+            self.path(PYTHON_LINK).unlink(missing_ok=True)
+            self.path(PYTHON_LINK).symlink_to(PYTHON)
         for unit in _MASKED:
             (self.root / "etc/systemd/system" / unit).symlink_to("/dev/null")
         (self.root / "etc/fstab").write_text("")

@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.release, pytest.mark.timeout(300)]
 ROOT = Path(__file__).parents[3]
 
 
-@pytest.mark.skipif(shutil.which("cc") is None, reason="needs a C compiler: apt install gcc python3-dev")
+@pytest.mark.skipif(shutil.which("cc") is None, reason="needs a C compiler")
 def test_the_wheel_is_whole(tmp_path: Path) -> None:
     spec = importlib.util.spec_from_file_location("dist", ROOT / "deploy" / "dist.py")
     assert spec is not None

@@ -48,7 +48,7 @@ async def test_every_node_reports_what_it_lacks_and_the_remedy(new_cluster, tmp_
     address = cluster.place(1).address
     [], [partly], [wholly] = [each["missing"] for each in await states_become(address, "complete", "partial", "none")]
     assert partly["modules"] == ["records._sift"]
-    assert "apt install gcc python3-dev" in partly["reason"]
+    assert "install a C compiler" in partly["reason"]
     assert wholly == {"modules": compiled.modules(), "reason": "RAFTKAFKA_COMPILED is 0; unset it"}
     assert "INFO" in await cluster.logged(1, "with compiled code")
     assert await asyncio.to_thread(metric, cluster, 1) == {"none": 0}

@@ -5,6 +5,7 @@ tests/deployment/systemd does all of it for real, on a separate machine.
 
 from __future__ import annotations
 
+import ast
 import importlib.util
 import os
 import re
@@ -19,6 +20,7 @@ import pytest
 
 from raftkafka.cli.main import main
 from raftkafka.settings.load import load
+from tests.deployment.systemd.machine import PYTHON, why_no_python
 from tests.support.paths import ROOT
 
 DEPLOY = ROOT / "deploy"
@@ -146,13 +148,24 @@ def script(name: str, *options: str, directory: Path = DEPLOY, **environment: st
     )
 
 
-def python_for_services() -> str | None:
-    """A Python that systemd units can access; the one that runs the tests may be hidden from them."""
-    for candidate in (sys.executable, "/usr/bin/python3"):
-        fits = "import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 11) or sys.base_prefix.startswith(('/root', '/home', '/tmp')))"
-        if os.path.exists(candidate) and not subprocess.run([candidate, "-c", fits], capture_output=True).returncode:
-            return os.path.realpath(candidate)
-    return None
+@pytest.fixture
+def python() -> str:
+    """An interpreter that the installer accepts."""
+    if reason := why_no_python():
+        pytest.skip(reason)
+    return str(PYTHON)
+
+
+def pretending(path: Path, change: str) -> Path:
+    """A program that runs `python -c` after a change to `sys`."""
+    path.write_text(f"#!/bin/sh\nexec {PYTHON} -c \"import sys; sys.executable = '$0'; {change}\n$2\"\n")
+    path.chmod(0o755)
+    return path
+
+
+def prerequisites(*call: str | Path, **environment: str) -> str:
+    line = ["/bin/bash", "-c", 'source "$0" && "$@"', DEPLOY / "prerequisites.sh", *call]
+    return subprocess.check_output(line, env={**os.environ, **environment}, text=True).strip()
 
 
 def one_line(done: subprocess.CompletedProcess[str], name: str) -> str:
@@ -172,10 +185,7 @@ def test_scripts_are_ready_to_be_called(name: str) -> None:
 
 @pytest.mark.long
 @needs_systemd
-def test_a_dry_run_shows_every_step_and_takes_none() -> None:
-    python = python_for_services()
-    if python is None:
-        pytest.skip("needs a Python 3.11 outside of home directories, with venv: python3 and python3-venv")
+def test_a_dry_run_shows_every_step_and_takes_none(python: str) -> None:
     places = [Path("/opt/raftkafka"), Path("/etc/raftkafka"), Path("/usr/local/lib/systemd/system/raftkafka.target")]
     before = [place.exists() for place in places]
     done = script("install.sh", "--dry-run", "--from", "checkout", "--python", python)
@@ -200,10 +210,7 @@ def test_a_dry_run_shows_every_step_and_takes_none() -> None:
 
 @pytest.mark.long
 @needs_systemd
-def test_a_wrong_bundle_is_refused_before_the_first_step(tmp_path: Path) -> None:
-    python = python_for_services()
-    if python is None:
-        pytest.skip("needs a Python 3.11 outside of home directories, with venv: python3 and python3-venv")
+def test_a_wrong_bundle_is_refused_before_the_first_step(tmp_path: Path, python: str) -> None:
     assert main(["deploy", "203.0.113.1", "203.0.113.2", "203.0.113.3", "--out", str(tmp_path)]) == 0
     install = ("install.sh", "--dry-run", "--python", python, str(tmp_path / "203.0.113.2"))
     refused = script(*install)
@@ -219,40 +226,63 @@ def test_a_wrong_bundle_is_refused_before_the_first_step(tmp_path: Path) -> None
 @pytest.mark.long
 @needs_systemd
 def test_an_interpreter_that_does_not_fit(tmp_path: Path) -> None:
-    old = tmp_path / "python3"
-    old.write_text("#!/bin/sh\necho 'python3 is Python 3.9, 3.11 or newer is needed'\n")
-    old.chmod(0o755)
     install = ("install.sh", "--dry-run", "--from", "checkout", "--python")
-    assert "Python 3.9, 3.11 or newer" in one_line(script(*install, str(old)), "install.sh")
+    old = pretending(tmp_path / "old", "sys.version_info = (3, 14, 8)")
+    assert f"{old} is Python 3.14, 3.15 or newer is needed: " in one_line(script(*install, str(old)), "install.sh")
     assert "is not installed" in one_line(script(*install, str(tmp_path / "none")), "install.sh")
-    # The installer refuses a Python that the units cannot access.
-    hidden = tmp_path / "hidden"
-    hidden.symlink_to(sys.executable)
-    if str(Path(sys.executable).resolve()).startswith(("/root/", "/home/")):
-        assert "services do not see" in one_line(script(*install, str(hidden)), "install.sh")
+    hidden = pretending(tmp_path / "hidden", "sys.base_prefix = '/home/ann/.pyenv'")
+    assert "services do not see" in one_line(script(*install, str(hidden)), "install.sh")
+
+
+@pytest.mark.long
+def test_an_interpreter_that_fits_is_found_behind_those_that_do_not(tmp_path: Path, python: str) -> None:
+    pretending(tmp_path / "python3", "sys.version_info = (3, 11, 2)")
+    pretending(tmp_path / "python3.15", "sys.base_prefix = '/home/ann/.pyenv'")
+    (tmp_path / "later").mkdir()
+    (tmp_path / "later/python3.15").symlink_to(python)
+    chosen = prerequisites("choose_python", PATH=f"{tmp_path}:{tmp_path}/later:/usr/bin:/bin")
+    assert chosen == f"{tmp_path}/later/python3.15"
+
+
+@pytest.mark.parametrize(
+    ("name", "minor"),
+    [("deploy/agent.py", 7), ("setup.py", 8), ("raftkafka/__init__.py", 8), ("raftkafka/compiled/__init__.py", 8)],
+)
+def test_files_that_an_old_python_reads_have_no_new_syntax(name: str, minor: int) -> None:
+    """The agent also runs on Prometheus's host. pip reads the others before it says which Python is needed."""
+    assert ast.parse((ROOT / name).read_bytes(), name, feature_version=(3, minor)).body
+
+
+BY_HAND = "install Python 3.15 with venv as /usr/local/bin/python3.15 (see docs/operations/platforms.md)"
+UBUNTU, ROCKY = "ID=ubuntu\nID_LIKE=debian", 'ID="rocky"\nID_LIKE="rhel centos fedora"'
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("system", "need", "remedy"),
+    ("system", "is_packaged", "need", "remedy"),
     [
-        ("ID=debian\nVERSION_ID=12", "python", "apt install python3 python3-venv"),
-        ('ID=ubuntu\nID_LIKE=debian\nVERSION_ID="22.04"', "python", "apt install python3.11 python3.11-venv"),
-        ('ID=ubuntu\nID_LIKE=debian\nVERSION_ID="22.04"', "venv", "apt install {name}-venv"),
-        ('ID=ubuntu\nID_LIKE=debian\nVERSION_ID="20.04"', "python", "upgrade to Debian 12 or Ubuntu 22.04"),
-        ('ID="rocky"\nID_LIKE="rhel centos fedora"\nVERSION_ID="9.5"', "python", "dnf install python3.12"),
-        ('ID="rhel"\nVERSION_ID="9.5"', "compiler", "dnf install gcc {name}-devel"),
-        ('ID="almalinux"\nID_LIKE="rhel"\nVERSION_ID="10.0"', "compiler", "dnf install gcc python3-devel"),
-        ("ID=arch", "sudo", "install sudo"),
+        ("ID=debian", False, "python", BY_HAND),
+        ("ID=debian", False, "venv", BY_HAND),
+        ("ID=debian", False, "compiler", "apt install gcc libc6-dev"),
+        (UBUNTU, True, "python", "apt install python3.15 python3.15-venv"),
+        (UBUNTU, True, "venv", "apt install python3.15-venv"),
+        (UBUNTU, True, "compiler", "apt install gcc libc6-dev python3.15-dev"),
+        (ROCKY, False, "python", BY_HAND),
+        (ROCKY, False, "compiler", "dnf install gcc"),
+        ("ID=fedora", True, "python", "dnf install python3.15"),
+        ("ID=fedora", True, "compiler", "dnf install gcc python3.15-devel"),
+        ("ID=arch", False, "sudo", "install sudo"),
     ],
 )
-def test_a_missing_package_has_the_name_of_its_distribution(
-    tmp_path: Path, system: str, need: str, remedy: str
+def test_a_remedy_names_only_packages_that_the_distribution_has(
+    tmp_path: Path, system: str, is_packaged: bool, need: str, remedy: str
 ) -> None:
     (tmp_path / "os-release").write_text(f"{system}\n")
-    line = ["bash", "-c", 'source "$0" && remedy "$@"', DEPLOY / "prerequisites.sh", need, sys.executable]
-    said = subprocess.check_output(line, env={**os.environ, "OS_RELEASE": str(tmp_path / "os-release")}, text=True)
-    assert said.strip() == remedy.format(name=f"python3.{sys.version_info[1]}")
+    (tmp_path / "apt-cache").write_text("#!/bin/sh\n" + ('echo "Package: $2"' if is_packaged else "exit 100"))
+    (tmp_path / "apt-cache").chmod(0o755)
+    python = pretending(tmp_path / "python", f"sys.base_prefix = '{'/usr' if is_packaged else '/usr/local'}'")
+    environment = {"OS_RELEASE": str(tmp_path / "os-release"), "PATH": f"{tmp_path}:/usr/bin:/bin"}
+    assert prerequisites("remedy", need, python, **environment) == remedy
 
 
 @pytest.mark.long
@@ -307,23 +337,15 @@ def test_the_same_files_give_the_same_archive(tmp_path: Path, dist: Any) -> None
 
 @pytest.mark.long
 @needs_systemd
-def test_an_archive_installs_what_is_in_it_and_nothing_that_is_damaged(tmp_path: Path, dist: Any) -> None:
-    python = python_for_services()
-    if python is None:
-        pytest.skip("needs a Python 3.11 outside of home directories, with venv: python3 and python3-venv")
+def test_an_archive_installs_what_is_in_it_and_nothing_that_is_damaged(tmp_path: Path, dist: Any, python: str) -> None:
     path = dist.pack(content(tmp_path / "content", dist), tmp_path / "out", version="1.2.3")
     (tmp_path / "unpacked").mkdir()
     subprocess.run(["tar", "-xf", path, "-C", tmp_path / "unpacked"], check=True)
     [unpacked] = (tmp_path / "unpacked").iterdir()
     options = ("install.sh", "--dry-run", "--python", python)
-    tag = f"python={dist.tag()}"
-    same = subprocess.run(
-        [python, "-c", "import sys; print('%d.%d' % sys.version_info[:2])"], capture_output=True, text=True, check=True
-    ).stdout.strip()
-    if f"-{same}-" in tag:
-        done = script(*options, directory=unpacked)
-        assert (done.returncode, done.stderr) == (0, "")
-        assert re.search(r"--no-index --find-links \S+/wheels raftkafka\\\[registry\\\]==1\.2\.3\n", done.stdout)
+    done = script(*options, directory=unpacked)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert re.search(r"--no-index --find-links \S+/wheels raftkafka\\\[registry\\\]==1\.2\.3\n", done.stdout)
     description = unpacked / "ARCHIVE"
     sums = unpacked / "SHA256SUMS"
     (unpacked / "wheels" / "raftkafka-1.2.3-py3-none-any.whl").write_bytes(b"a whee1")

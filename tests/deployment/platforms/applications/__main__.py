@@ -10,19 +10,18 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from functools import partial
 from pathlib import Path
 from typing import Final
 
 from deploy.dist import DistError, make_wheels
-from deploy.interpreters import StepError, create_environment, interpreter_name, run_on_each, step
+from deploy.steps import create_environment, step
 
 HERE: Final = Path(__file__).parent
 _OF_ITS_TIME: Final = (
-    "starlette==0.38.6 uvicorn==0.30.6 click==8.1.7 cryptography==43.0.1 rich==13.8.1 PyJWT==2.9.0 greenlet==3.1.1 "
-    "prometheus-client==0.21.0 protobuf==4.25.5 httpx==0.27.2"
+    "starlette==0.38.6 uvicorn==0.30.6 click==8.1.7 cryptography==43.0.1 rich==13.8.1 PyJWT==2.9.0 "
+    "prometheus-client==0.21.0 httpx==0.27.2"
 )
-"""What an application pinned when FastAPI 0.115.0 was new."""
+"""What an application pinned when FastAPI 0.115.0 was new, as far as it runs on Python 3.15."""
 APPLICATIONS: Final = {
     "fastapi-0.115.0": ("with_fastapi.py", f"fastapi==0.115.0 {_OF_ITS_TIME}"),
     "fastapi-0.115": ("with_fastapi.py", "fastapi[standard]==0.115.*"),
@@ -31,33 +30,29 @@ APPLICATIONS: Final = {
     "gevent": ("with_gevent.py", "gevent confluent-kafka"),
 }
 """The tests and the requirements of each. A name without a version stands for its newest release."""
-PYTHON: Final = "3.13"
-"""The newest Django must support it, and the versions above must have wheels for it."""
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="make test-applications", description=__doc__)
     parser.add_argument("names", nargs="*", help=f"of {', '.join(APPLICATIONS)} (default: all)")
-    parser.add_argument("--python", type=interpreter_name, default=PYTHON)
     options = parser.parse_args()
     if unknown := set(options.names) - set(APPLICATIONS):
         parser.error(f"there is no application {min(unknown)!r}")
-    return run_on_each(partial(run_all, names=options.names or list(APPLICATIONS)), [options.python])
+    try:
+        run_all(options.names or list(APPLICATIONS))
+    except DistError as error:
+        parser.exit(1, f"make test-applications: {error}\n")
+    return 0
 
 
-def run_all(_: str, interpreter: Path, *, names: list[str]) -> str:
+def run_all(names: list[str]) -> None:
     with tempfile.TemporaryDirectory(prefix="raftkafka-applications-") as directory:
         scratch = Path(directory)
-        builder = create_environment(interpreter, scratch / "builder")
-        try:
-            make_wheels(scratch / "source", scratch / "built", "--no-deps", python=builder)
-        except DistError as error:
-            raise StepError(error) from error
+        make_wheels(scratch / "source", scratch / "built", "--no-deps")
         [wheel] = (scratch / "built").glob("*.whl")
         for name in names:
             print(f"--- {name}", flush=True)
-            _run(name, create_environment(interpreter, scratch / name), wheel)
-    return f"passed beside {', '.join(names)}"
+            _run(name, create_environment(scratch / name), wheel)
 
 
 def _run(name: str, python: Path, wheel: Path) -> None:
