@@ -25,7 +25,10 @@ from tests.support.paths import ROOT
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "raftkafka" / "image"
 TOOLS = ("mmdebstrap", "buildah", "runc", "ip", "unshare", "micromamba")
 
+_PYTHON = "3.15"
+_ADDITION = "tests/deployment/containers/base/sitecustomize.py"
 _SOURCES = (
+    _ADDITION,
     ".dockerignore",
     "pyproject.toml",
     "setup.py",
@@ -39,7 +42,6 @@ _SOURCES = (
 _BUILDAH = ("buildah", "--root", str(CACHE / "storage"), "--runroot", str(CACHE / "run"))
 _SLIM = ("exclude=/usr/share/man/*", "exclude=/usr/share/locale/*", "exclude=/usr/share/doc/*", "include=/usr/share/doc/*/copyright")  # fmt: skip
 _APT_SOURCES = ("sources.list", "sources.list.d/debian.sources", "sources.list.d/ubuntu.sources")
-_PYTHON = "3.15"
 _UNUSED_KEPT_S = 2 * 3600
 
 
@@ -126,7 +128,8 @@ def _build(directory: Path) -> None:
 def _base() -> str:
     """The name of a base image like Python's slim one."""
     release = platform.freedesktop_os_release()["VERSION_CODENAME"]
-    name, archive = f"python-{_PYTHON}-{release}", CACHE / f"base-{release}.tar"
+    addition = hashlib.sha256((ROOT / _ADDITION).read_bytes()).hexdigest()[:8]
+    name, archive = f"python-{_PYTHON}-{release}-{addition}", CACHE / f"base-{release}.tar"
     if not archive.exists():
         lists = [Path("/etc/apt", each) for each in _APT_SOURCES]
         sources = [str(each) for each in lists if each.exists() and each.stat().st_size][-1:]
@@ -139,6 +142,7 @@ def _base() -> str:
         _run(*_BUILDAH, "add", container, str(archive), "/")
         # In /usr/local, its libraries would hide Debian's.
         _run(*_BUILDAH, "add", container, str(python.parents[1]), "/opt/conda")
+        _run(*_BUILDAH, "add", container, _ADDITION, f"/opt/conda/lib/python{_PYTHON}/")
         link = ("ln", "-s", "/opt/conda/bin/python3", "/usr/local/bin/")
         _run(*_BUILDAH, "run", "--isolation", "chroot", container, *link)
         _run(*_BUILDAH, "commit", "--rm", container, name)
