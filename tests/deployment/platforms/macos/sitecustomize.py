@@ -73,6 +73,7 @@ def hide_proc(event, arguments):
 for module, pattern in MISSING.items():
     for name in filter(re.compile(pattern).fullmatch, dir(module)):
         delattr(module, name)
+os.process_cpu_count = os.cpu_count  # as `os` defines it without sched_getaffinity
 selectors.DefaultSelector = selectors.PollSelector  # stands in for kqueue
 ctypes.CDLL = Library
 fcntl.F_FULLFSYNC, fcntl.fcntl = F_FULLFSYNC, control
