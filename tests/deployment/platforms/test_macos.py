@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import os
 import re
-import select
 import signal
 import subprocess
 import sys
 import urllib.request
+from contextlib import suppress
 from pathlib import Path
 
+import psutil
 import pytest
 
 from tests.support.command_lines.up import PORT, Up
 from tests.support.paths import ROOT
 from tests.support.rk import rk
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import PATIENCE_S, wait_until
 
 
 @pytest.fixture(autouse=True)
@@ -29,6 +30,13 @@ def python(*arguments: object) -> str:
     done = subprocess.run([sys.executable, *map(str, arguments)], cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout
+
+
+def has_exited(process: psutil.Process) -> bool:
+    """An orphan stays a zombie if process 1 does not reap it."""
+    with suppress(psutil.NoSuchProcess):
+        return process.status() == psutil.STATUS_ZOMBIE
+    return True
 
 
 def test_the_limit_on_descriptors_is_raised_as_far_as_macos_allows():
@@ -70,16 +78,16 @@ def test_rk_up_with_tls_keeps_records_when_a_node_is_killed(tmp_path, monkeypatc
 def test_a_node_serves_metrics_and_exits_when_rk_up_is_killed(tmp_path):
     up = Up(tmp_path)
     try:
-        node = os.pidfd_open(up.nodes()[1])
+        node = psutil.Process(up.nodes()[1])
         with urllib.request.urlopen(f"http://127.0.0.1:{PORT + 50}/metrics", timeout=PATIENCE_S) as response:
             metrics = response.read()
     finally:
         up.process.kill()
         up.process.wait()
-    exited, _, _ = select.select([node], [], [], PATIENCE_S)
-    if not exited:
-        signal.pidfd_send_signal(node, signal.SIGKILL)
-    os.close(node)
-    assert exited
+    try:
+        wait_until(lambda: has_exited(node), "the node exits")
+    finally:
+        with suppress(psutil.NoSuchProcess):
+            node.kill()
     assert b"raftkafka_" in metrics
     assert b"process_resident_memory_bytes" not in metrics  # read from /proc
