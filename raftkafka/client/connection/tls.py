@@ -84,14 +84,16 @@ def present(context: ssl.SSLContext, settings: TlsSettings, keys: Sequence[Store
     """Load the keys. OpenSSL picks the type of key that the peer supports."""
     for each in in_use(keys):
         assert each.key is not None
+        source = source_of(settings.keystore, "ssl.keystore")
+        # OpenSSL may load a weak signature, which every peer then refuses.
+        if why := "; ".join(weaknesses(each.certificates)):
+            raise ConfigurationError(f"{source}: {why}")
         with _key_file(each.key, each.chain) as (path, password):
             try:
                 context.load_cert_chain(path, password=password)
             except ssl.SSLError as error:
-                source = source_of(settings.keystore, "ssl.keystore")
                 reason = (error.reason or str(error)).lower().replace("_", " ")
-                why = "; ".join(weaknesses(each.certificates)) or f"OpenSSL refuses the certificate: {reason}"
-                raise ConfigurationError(f"{source}: {why}") from error
+                raise ConfigurationError(f"{source}: OpenSSL refuses the certificate: {reason}") from error
 
 
 def in_use(keys: Sequence[Store]) -> list[Store]:
