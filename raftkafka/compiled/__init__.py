@@ -51,7 +51,7 @@ def obstacle(name: str) -> str | None:
         import_module(f"raftkafka.compiled.{name}")
     except ModuleNotFoundError:
         return (
-            "not built; install a C compiler and Python's headers (apt install gcc python3-dev), "
+            "not built; install a C compiler and Python's headers, "
             "then repeat pip install with --force-reinstall --no-cache-dir"
         )
     except ImportError as error:

@@ -52,7 +52,7 @@ def test_every_c_file_is_a_module_with_a_stub():
     assert set(PACKAGE.rglob("*.c")) == expected
 
 
-@pytest.mark.skipif(not CAN_COMPILE, reason="needs a C compiler: apt install gcc python3-dev")
+@pytest.mark.skipif(not CAN_COMPILE, reason="needs a C compiler and Python's headers")
 @pytest.mark.parametrize("name", compiled.modules())
 def test_a_module_loads_wherever_it_can_be_built(name):
     is_expected = compiled.suits_interpreter() and (name != "io._tls" or exposes_openssl_3())

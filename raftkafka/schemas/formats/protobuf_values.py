@@ -241,9 +241,9 @@ def _string(text: str) -> str:
 
 def _bytes(text: str) -> bytes:
     """Both alphabets of Base64 are valid, with or without padding."""
-    digits = "".join(text.split()).rstrip("=")
+    digits = "".join(text.split()).rstrip("=").replace("-", "+").replace("_", "/")
     try:
-        return b64decode(digits + "=" * (-len(digits) % 4), altchars="-_", validate=True)
+        return b64decode(digits, validate=True, padded=False)
     except ValueError:
         raise ValueError("expected Base64") from None
 

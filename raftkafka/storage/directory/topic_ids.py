@@ -6,7 +6,6 @@ Layer 2, pure.
 from __future__ import annotations
 
 import base64
-import binascii
 
 from raftkafka.model.ids import TopicId
 
@@ -19,7 +18,7 @@ def encode_topic_id(topic_id: TopicId) -> str:
 def decode_topic_id(text: str) -> TopicId | None:
     """The 16 bytes of `encode_topic_id`; None for anything else."""
     try:
-        raw = base64.b64decode(text + "==", altchars=b"-_", validate=True)
-    except binascii.Error, ValueError:
+        raw = base64.b64decode(text, altchars=b"-_", padded=False, ignorechars=b"")
+    except ValueError:
         return None
     return TopicId(raw) if len(raw) == 16 else None
