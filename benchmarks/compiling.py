@@ -18,7 +18,7 @@ def compiled(folder: Path, *options: str) -> Path:
     if not path.exists():
         _OUTPUT.mkdir(parents=True, exist_ok=True)
         new = path.with_suffix(f".{os.getpid()}")
-        compiler = [os.environ.get("CC", "cc"), "-O2", "-Wall", "-Wextra"]
+        compiler = [os.environ.get("CC", "cc"), "-std=gnu23", "-O2", "-Wall", "-Wextra"]
         subprocess.run([*compiler, "-o", new, *folder.glob("*.c"), *options], check=True)
         new.replace(path)
     return path

@@ -33,7 +33,7 @@ lint-c: .tools/lint $(patsubst %.c,build/lint/%.s,$(filter %.c,$(C_FILES)))
 PYTHON_HEADERS = $$($(BIN)/python -c 'import sysconfig; print(sysconfig.get_path("include"))')
 build/lint/%.s: %.c $(filter %.h,$(C_FILES)) tools/lint.mk | $(BIN)/pip
 	@mkdir -p $(@D)
-	@$(CC) -S -O2 -Wall -Wextra -Werror -Iraftkafka -I"$(PYTHON_HEADERS)" -o $@ $<
+	@$(CC) -std=gnu23 -S -O2 -Wall -Wextra -Werror -Iraftkafka -I"$(PYTHON_HEADERS)" -o $@ $<
 
 lint-js: .tools/lint
 	@$(call linter,biome) lint --error-on-warnings raftkafka/console/static

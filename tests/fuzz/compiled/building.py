@@ -13,7 +13,8 @@ HERE: Final = Path(__file__).parent
 ROOT: Final = HERE.parents[2]
 OUTPUT: Final = ROOT / "build" / "fuzz"
 _CLANG: Final = os.environ.get("CLANG", "clang")
-_FLAGS: Final = ("-O1", "-g", "-fno-omit-frame-pointer", "-fno-sanitize-recover=all")
+_FLAGS: Final = ("-std=gnu2x", "-O1", "-g", "-fno-omit-frame-pointer", "-fno-sanitize-recover=all")
+"""Debian's clang knows C23 only as `gnu2x`."""
 _PYTHON_HEADERS: Final = f"-I{sysconfig.get_path('include')}"
 
 

@@ -24,4 +24,4 @@ def test_a_target_passes_its_seeds(target):
     # In a process of its own, because a target may set context variables.
     assert subprocess.call([sys.executable, "-c", CHECK_SEEDS.format(target)], cwd=ROOT) == 0
     if (source := HERE / "targets" / f"{target}.c").exists():
-        assert subprocess.call(["cc", "-fsyntax-only", "-Werror", f"-I{ROOT / 'raftkafka'}", source]) == 0
+        assert subprocess.call(["cc", "-std=gnu23", "-fsyntax-only", "-Werror", f"-I{ROOT / 'raftkafka'}", source]) == 0

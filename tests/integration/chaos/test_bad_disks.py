@@ -52,7 +52,7 @@ def bad_sector(tmp_path):
     if not shutil.which("cc"):
         pytest.skip("cc is missing (a C compiler)")
     library, source = tmp_path / "bad_sector.so", Path(__file__).with_name("bad_sector.c")
-    subprocess.run(["cc", "-shared", "-fPIC", "-Wall", "-o", library, source], check=True)
+    subprocess.run(["cc", "-std=gnu23", "-shared", "-fPIC", "-Wall", "-o", library, source], check=True)
     return library
 
 

@@ -10,5 +10,5 @@ FAULTS: Final = Path(__file__).with_name("faults.c")
 
 
 def build_faults(library: Path) -> None:
-    command = ["cc", "-shared", "-fPIC", "-O2", "-Wall", "-o", str(library), str(FAULTS), "-ldl"]
+    command = ["cc", "-std=gnu23", "-shared", "-fPIC", "-O2", "-Wall", "-o", str(library), str(FAULTS), "-ldl"]
     subprocess.run(command, check=True, timeout=60)
