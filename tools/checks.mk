@@ -66,7 +66,7 @@ test-applications: $(VENV)/.installed ## the wheel beside FastAPI, Django and ge
 test-alerts: $(VENV)/.installed-test ## each alert fires and resolves on a broken cluster
 	@$(BIN)/python -m tests.manual.alerts.run $(ALERTS)
 
-# It needs Java 17.
+# It needs Java 25.
 test-runbooks: $(VENV)/.installed-test jars-kafka-4.4 jars-mirror-4.3 ## every command of the runbooks, on real nodes
 	$(call pytest,tests/manual/runbooks,$(PARALLEL))
 

@@ -6,7 +6,7 @@
 TESTS := tests/conformance
 NEEDS := conformance-jars conformance-clients conformance-programs
 
-# It needs Java 17, Maven, Go and Node.
+# It needs Java 25, Maven 3.10, Go 1.27 and Node.js 26.
 conformance: $(VENV)/.installed-test $(NEEDS) ## Kafka's tools, clients and programs, and ZooKeeper
 	$(call pytest,$(TESTS))
 
@@ -27,6 +27,8 @@ $(JARS): jars-%:
 	@$(MAVEN) --file $(filter %pom.xml,$^) dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$(CURDIR)/.conformance/$*"
 
 conformance-clients: $(filter-out clients-ci,$(CLIENTS))
+# Old releases of Java's client cannot log in on Java 25; see OLD_JAVA in tests/support/kafka_clients.py.
+clients-sample: .tools/old-java
 $(CLIENTS): clients-%: $(VENV)/.installed-test
 	@$(BIN)/python -m tests.conformance.client_releases $*
 
@@ -42,7 +44,7 @@ jars-flink: MODULES := --projects flink/pom-2.2.xml
 conformance-programs jars-flink:
 	@$(MAVEN) --file tests/conformance/programs/pom.xml $(MODULES) dependency:copy-dependencies -Djars="$(CURDIR)/.conformance/programs"
 
-# It needs Java 17. SEEDS=n, WITH_RIGHTS=n, COMPACTED=n, FIRST=n.
+# It needs Java 25. SEEDS=n, WITH_RIGHTS=n, COMPACTED=n, FIRST=n.
 histories: $(VENV)/.installed-test jars-kafka-4.4 ## the same random requests to a node and to Kafka
 	@$(BIN)/python -m tests.conformance.histories --first $(or $(FIRST),1) --count $(or $(SEEDS),200)
 	@$(BIN)/python -m tests.conformance.histories --first $(or $(FIRST),1) --count $(or $(WITH_RIGHTS),200) --rights

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import argparse
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -18,7 +17,8 @@ from pathlib import Path
 from typing import Final
 
 from deploy import interpreters
-from tests.support.kafka_clients import BUILT, PROGRAMS, Client, compiled, java
+from tests.support.apache_kafka.java import JAVA_RELEASE, javac
+from tests.support.kafka_clients import BUILT, OLD_JAVA_RELEASE, PROGRAMS, Client, compiled, java
 
 JAVA_SAMPLE: Final = ("2.4.1", "3.9.2", "4.4.0")
 """The releases that also run the slow tests: authentication, rebalances and the death of a leader."""
@@ -33,21 +33,20 @@ CONFLUENT: Final = {
     **dict.fromkeys(("2.0.2", "2.1.1", "2.2.0"), 11),
     **dict.fromkeys(("2.3.0", "2.4.0", "2.5.3"), 12),
     **dict.fromkeys(("2.6.1", "2.7.0", "2.8.2", "2.9.0", "2.10.1", "2.11.1"), 13),
-    **dict.fromkeys(("2.12.2", "2.13.2", "2.14.2", "2.15.1", "2.16.2"), 14),
+    **dict.fromkeys(("2.12.2", "2.13.2", "2.14.2", "2.15.1"), 14),
+    "2.16.2": 15,
 }
 """Each release, and the minor version of the newest Python for which it has a wheel. A wheel includes its librdkafka."""
 KAFKA_PYTHON: Final = {"2.0.2": 11, **dict.fromkeys(("2.1.6", "2.2.21", "2.3.3", "3.0.13"), 14)}
 """Each release, and the minor version of the newest Python on which it runs."""
 SARAMA: Final = {
     **dict.fromkeys(("1.30.0", "1.33.0", "1.37.2", "1.38.1"), "github.com/Shopify/sarama"),
-    **dict.fromkeys(("1.43.3", "1.62.0"), "github.com/IBM/sarama"),
+    **dict.fromkeys(("1.43.3", "1.63.0"), "github.com/IBM/sarama"),
 }
 """Each release, and the path of its module."""
 KAFKA_GO: Final = dict.fromkeys(("0.4.42", "0.4.51"), "github.com/segmentio/kafka-go")
 CI_CONFLUENT: Final = list(CONFLUENT)[-1]
 OLDEST_PYTHON: Final = 8
-OLDEST_GO: Final = (1, 24)
-"""An older Go cannot fetch the toolchain that `go.mod` names."""
 
 _MODULE: Final = """<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -107,16 +106,13 @@ def _fetch_java(versions: Sequence[str]) -> None:
             (reactor / version / "pom.xml").write_text(_MODULE.format(version=version), encoding="utf-8")
         modules = "".join(f"<module>{version}</module>" for version in versions)
         (reactor / "pom.xml").write_text(_REACTOR.format(modules=modules), encoding="utf-8")
-        goal = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"
+        goal = "dependency:copy-dependencies"
         _run("mvn", "--quiet", "--batch-mode", "--threads", "4", goal, f"-Dclients={BUILT}", cwd=reactor)
 
 
-def _compile_java(version: str, *programs: str) -> None:
-    compiler = shutil.which("javac") or shutil.which("ecj") or "javac"
-    jars = os.pathsep.join(map(str, (BUILT / f"kafka-clients-{version}").glob("*.jar")))
-    options = ("-proc:none", "-source", "17", "-target", "17", "-nowarn")
+def _compile_java(version: str, *programs: str, release: int = JAVA_RELEASE) -> None:
     sources = [PROGRAMS / "java" / f"{each}.java" for each in programs]
-    _run(compiler, *options, "-d", BUILT / "java", "-cp", jars, *sources)
+    javac(sources, BUILT / "java", f"{BUILT}/kafka-clients-{version}/*", release=release)
 
 
 def _interpreter(newest: int) -> Path | None:
@@ -150,10 +146,9 @@ def _install(package: str, version: str, newest: int, *more: str) -> None:
 
 
 def _has_go() -> bool:
-    said = shutil.which("go") and subprocess.run(["go", "env", "GOVERSION"], capture_output=True, check=False).stdout
-    if said and tuple(map(int, re.findall(rb"\d+", said)[:2])) >= OLDEST_GO:
+    if shutil.which("go"):
         return True
-    _leave_out("no Go 1.24 here: franz-go, sarama and kafka-go are left out")
+    _leave_out("no Go here: franz-go, sarama and kafka-go are left out")
     return False
 
 
@@ -170,13 +165,22 @@ def _build_go(package: str, imported: str, module: str, version: str, *options: 
 
 def _build_programs(*go_arguments: str) -> None:
     _fetch_java(JAVA_SAMPLE)
-    _compile_java(JAVA_SAMPLE[0], "KafkaClient")
+    _compile_java(JAVA_SAMPLE[0], "KafkaClient", release=OLD_JAVA_RELEASE)
     _compile_java(JAVA_SAMPLE[-1], "Members", "Readers", "Workers")
     if _has_go():
         _run("go", "build", "-o", f"{BUILT}/", *go_arguments, cwd=PROGRAMS / "go")
     if shutil.which("npm"):
         shutil.copytree(PROGRAMS / "node", BUILT / "node", dirs_exist_ok=True)
-        _run("npm", "install", "--loglevel=error", "--no-audit", "--no-fund", "--prefix", BUILT / "node")
+        _run(
+            "npm",
+            "install",
+            "--loglevel=error",
+            "--no-audit",
+            "--no-fund",
+            "--engine-strict",
+            "--prefix",
+            BUILT / "node",
+        )
     else:
         _leave_out("no npm here: kafkajs is left out")
 

@@ -14,7 +14,7 @@ from typing import Final
 
 import pytest
 
-from tests.support.apache_kafka import COMPILER, JARS, JAVA, MISSING
+from tests.support.apache_kafka import JARS, JAVA, MISSING, javac
 
 needs_java: Final = [pytest.mark.skipif(MISSING is not None, reason=MISSING or ""), pytest.mark.timeout(600)]
 """The `pytestmark` of a module that asks a judge."""
@@ -37,9 +37,7 @@ def verdicts(
     """The judge's answer to each input. Strings may hold any character; pass bytes as ISO 8859-1."""
     lines = [" ".join(["ask", *[_encoded(each) for each in fields]]) + "\n" for fields in inputs]
     with tempfile.TemporaryDirectory() as directory:
-        sources = [str(_JUDGES / f"{name}.java") for name in ("Judging", judge)]
-        options = ("-nowarn", "-proc:none", "-source", "17", "-target", "17", "-encoding", "UTF-8")
-        _run(str(COMPILER), *options, "-cp", f"{JARS}/*", "-d", directory, *sources)
+        javac([_JUDGES / f"{name}.java" for name in ("Judging", judge)], Path(directory), f"{JARS}/*")
         asked, answered = Path(directory, "inputs"), Path(directory, "answers")
         asked.write_text("".join(lines), encoding="ascii")
         java = (str(JAVA), *_LIGHT_JVM, f"-Djava.io.tmpdir={directory}", *jvm_options)

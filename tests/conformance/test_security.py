@@ -12,6 +12,7 @@ import pytest_asyncio
 
 from raftkafka.operations.certificates import issue_into
 from tests.conformance.cases import cases
+from tests.conformance.client_releases import JAVA_SAMPLE
 from tests.conformance.credentials import (
     PASSWORD,
     USER,
@@ -30,9 +31,7 @@ CLIENTS: Final = (
     CONFLUENT,
     KAFKA_PYTHON,
     AIOKAFKA,
-    java("2.4.1"),
-    java("3.9.2"),
-    java("4.4.0"),
+    *(java(version, logs_in=True) for version in JAVA_SAMPLE),
     compiled("franz-go", "franz"),
     compiled("sarama", "sarama"),
     KAFKAJS,

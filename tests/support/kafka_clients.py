@@ -23,6 +23,9 @@ from tests.support.waiting import eventually
 PROGRAMS: Final = ROOT / "tests" / "conformance" / "clients"
 BUILT: Final = ROOT / ".conformance" / "clients"
 """Where `make conformance` puts the clients that it compiles or fetches."""
+OLD_JAVA_RELEASE: Final = 21
+OLD_JAVA: Final = ROOT / ".tools" / "old-java" / "bin" / "java"
+"""Before 3.9.1, Kafka's client logs in with `Subject.getSubject`, which throws an exception since Java 23."""
 ALL_CODECS: Final = ("none", "gzip", "snappy", "lz4", "zstd")
 PATIENCE_S: Final = 90.0
 PER_CODEC: Final = 20
@@ -85,11 +88,12 @@ KAFKA_PYTHON: Final = python("kafka-python", "kafka_python.py", once=False)
 AIOKAFKA: Final = python("aiokafka", "aio.py")
 
 
-def java(version: str, program: str = "KafkaClient") -> Client:
+def java(version: str, program: str = "KafkaClient", *, logs_in: bool = False) -> Client:
+    runtime = OLD_JAVA if logs_in and tuple(map(int, version.split("."))) < (3, 9, 1) else "java"
     jars = BUILT / f"kafka-clients-{version}"
     classes = BUILT / "java"
-    command = ("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{classes}:{jars}/*", program)
-    return Client(f"kafka-clients {version}", command, needs=("java", classes / f"{program}.class", jars))
+    command = (str(runtime), "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{classes}:{jars}/*", program)
+    return Client(f"kafka-clients {version}", command, needs=(runtime, classes / f"{program}.class", jars))
 
 
 def compiled(name: str, program: str) -> Client:

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import subprocess
 from pathlib import Path
 from typing import Final
 
 import pytest
 
-from tests.support.apache_kafka import COMPILER, JARS, JAVA
+from tests.support.apache_kafka import COMPILER, JARS, JAVA, javac
 
 _HERE: Final = Path(__file__).parent
 _CHEAP: Final = ("-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
@@ -26,10 +25,6 @@ def java(module: str, source: str, classes: Path) -> list[str]:
     """
     jars = JARS.parent / "programs" / module
     if not (jars.is_dir() and JAVA and COMPILER):
-        pytest.skip(f"needs the jars of {module} (make conformance), Java 17 and a compiler")
-    # Unlike javac, ecj does not expand a wildcard.
-    path = ":".join(sorted(map(str, jars.glob("*.jar"))))
-    options = ("-nowarn", "-proc:none", "-source", "17", "-target", "17", "-cp", path, "-d", str(classes))
-    done = subprocess.run([COMPILER, *options, _HERE / source], capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
+        pytest.skip(f"needs the jars of {module} (make conformance) and a JDK")
+    javac([_HERE / source], classes, f"{jars}/*")
     return [JAVA, *_CHEAP, *_LOGGING, f"-Djava.io.tmpdir={classes.parent}", "-cp", f"{classes}:{jars}/*"]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import shutil
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
@@ -12,6 +11,7 @@ from typing import Final
 import pytest
 
 from tests.conformance.zookeeper.real import MISSING, real_zookeeper
+from tests.support.apache_kafka import COMPILER, javac
 from tests.support.clusters import Cluster
 from tests.support.nodes.ports import free_port
 
@@ -29,13 +29,10 @@ JARS: Final = [
         "slf4j-nop",
     )
 ]
-OPTIONS: Final = ("-nowarn", "-proc:none", "-source", "11", "-target", "11")
-"""Without these options, ecj defaults to the Java version of 2003."""
-COMPILER: Final = shutil.which("javac") or shutil.which("ecj")
 NEEDS: Final = MISSING or (
     None
     if COMPILER and all(each.exists() for each in JARS)
-    else "needs Debian's Curator and a Java compiler: apt install libcurator-recipes-java ecj"
+    else "needs Debian's Curator and a JDK: apt install libcurator-recipes-java"
 )
 
 pytestmark = [pytest.mark.skipif(NEEDS is not None, reason=NEEDS or ""), pytest.mark.timeout(300)]
@@ -48,8 +45,7 @@ async def test_curators_recipes(new_cluster: Callable[..., Cluster], tmp_path: P
     cluster.start()
     await cluster.ready()
     classes = tmp_path / "classes"
-    assert COMPILER is not None
-    await asyncio.to_thread(run, COMPILER, *OPTIONS, "-cp", classpath(), "-d", str(classes), str(PROGRAM))
+    await asyncio.to_thread(javac, [PROGRAM], classes, classpath())
     with real_zookeeper(tmp_path / "real") as address:
         theirs = await asyncio.to_thread(transcript, classes, address)
         ours = await asyncio.to_thread(transcript, classes, f"127.0.0.1:{port}")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shutil
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -19,22 +19,26 @@ def jars_of(version: str) -> Path:
 
 
 JARS: Final = jars_of(VERSION)
+JAVA_RELEASE: Final = 25
 JAVA: Final = shutil.which("java")
-COMPILER: Final = shutil.which("javac") or shutil.which("ecj")
+COMPILER: Final = shutil.which("javac")
 MISSING: Final = (
-    None
-    if JARS.is_dir() and JAVA and COMPILER
-    else "needs Kafka's jars (make conformance), Java 17 and a compiler: apt install default-jre-headless ecj"
+    None if JARS.is_dir() and JAVA and COMPILER else f"needs Kafka's jars (make conformance) and JDK {JAVA_RELEASE}"
 )
 QUICK_START: Final = ("-Xmx320m", "-Xss512k", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData")
 """Options for a JVM that starts quickly and stays small, but never gets fast."""
 
 
+def javac(sources: Iterable[Path], classes: Path, class_path: str, *, release: int = JAVA_RELEASE) -> None:
+    """Compile into the directory `classes`, for this release of Java."""
+    options = ("-nowarn", "-proc:none", "--release", str(release), *(f"-J{each}" for each in QUICK_START))
+    _run(COMPILER or "javac", *options, "-cp", class_path, "-d", str(classes), *map(str, sources))
+
+
 def compiled(program: Path, directory: Path, *, more_jars: Sequence[Path] = ()) -> Path:
     """Compile a program, and return the directory with its classes. `more_jars` are directories."""
     classes = directory / "classes"
-    options = ("-nowarn", "-proc:none", "-source", "17", "-target", "17")
-    _run(str(COMPILER), *options, "-cp", _class_path(more_jars), "-d", str(classes), str(program))
+    javac([program], classes, _class_path(more_jars))
     return classes
 
 

@@ -19,7 +19,7 @@ from tests.support.links.observer import Observer, right
 
 OLD_VERSION: Final = "2.4"
 MISSING: Final = (
-    None if JAVA and JARS.is_dir() and jars_of(OLD_VERSION).is_dir() else "needs Java 17 and make conformance-jars"
+    None if JAVA and JARS.is_dir() and jars_of(OLD_VERSION).is_dir() else "needs Java and make conformance-jars"
 )
 PASSWORD: Final = "the-secret-of-the-link"
 USERS: Final = ("root", "link", "ann")

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Flink 2.2 and its Kafka connector, which brings a Java client 4. -->
+<!-- Flink 2.2, the newest for which the Kafka connector is released. The connector brings a Java client 4. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <parent>
