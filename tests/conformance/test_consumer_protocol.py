@@ -258,9 +258,7 @@ async def test_all_clients_and_protocols_share_a_group_while_the_coordinator_sto
             await scene.settles(*new, *old, kind="CONSUMER" if new else "CLASSIC")
 
 
-@pytest.mark.parametrize("client", [LIBRDKAFKA, JAVA], ids=lambda each: each.name, indirect=True)
 async def test_the_restart_of_a_static_member_moves_nothing(client, cluster, members):
-    """Not with franz-go 1.22: it omits the instance id when it leaves, and Kafka refuses that request too."""
     async with under_load(cluster, members) as scene:
         program = scene.program(client)
         program.join("a", GROUP, TOPIC, instance="first")
