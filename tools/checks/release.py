@@ -32,14 +32,14 @@ def _client_tests(name: str, files: str, jars: str = "") -> Part:
 
 OWN_PARTS = with_pytest(
     [
-        Part("previous-runbooks", commands=(f"{_PREVIOUS} runbooks",), needs="jars-kafka-4.4 jars-mirror-4.3"),
+        Part("previous-runbooks", commands=(f"{_PREVIOUS} runbooks",), needs="jars-kafka-4.4 jars-mirror-4.4"),
         Part("previous-pages", commands=(f"{_PREVIOUS} pages",)),
         Part("previous-examples", commands=(f"{_PREVIOUS} examples",)),
         Part("machines-upgrade", commands=("python -m tests.deployment.machines --only upgrade",)),
         Part("wheels", commands=("make wheels",), needs=".venv/.installed-wheels"),
         Part("floors", commands=("make test-floors",), needs=".venv/.installed-lock"),
         Part("applications", commands=("make test-applications",)),
-        Part("runbooks", tests="manual/runbooks", needs="jars-kafka-4.4 jars-mirror-4.3"),
+        Part("runbooks", tests="manual/runbooks", needs="jars-kafka-4.4 jars-mirror-4.4"),
         Part("pages", tests="manual/pages", needs="jars-kafka-4.4"),
         Part("examples", tests="manual/examples deployment/platforms"),
         Part("alerts", commands=("python -m tests.manual.alerts.run",)),
@@ -61,7 +61,7 @@ OWN_PARTS = with_pytest(
         Part("stores", tests="integration/stores", needs=".tools/stores"),
         Part("ceph", tests="integration/stores/test_ceph.py"),
         Part("console", tests="integration/console"),
-        _conformance("conformance", ".", f"{_KAFKAS} jars-mirror-4.3 conformance-clients"),
+        _conformance("conformance", ".", f"{_KAFKAS} jars-mirror-4.4 conformance-clients"),
         _client_tests("releases", "test_client_releases.py"),
         _client_tests("clients", "test_kafka_clients.py test_kcat.py test_registry_clients.py"),
         _client_tests("groups", "test_consumer_protocol.py"),

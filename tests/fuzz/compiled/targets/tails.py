@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
+import tempfile
 from functools import cache
 from struct import Struct
 from types import SimpleNamespace
@@ -52,7 +53,8 @@ async def _check(flags, offset, end, max_bytes, edits):
     file = state.segment.file
     stored = disk.content(file.path)
     _damage(flags, stored, state.segment.offset_entries, edits)
-    descriptor = os.memfd_create("segment")
+    descriptor, path = tempfile.mkstemp()
+    os.unlink(path)
     os.write(descriptor, stored)
     if flags & _HAS_DESCRIPTOR:
         state.segment.file = SimpleNamespace(descriptor=descriptor, read_cached=file.read_cached)
