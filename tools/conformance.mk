@@ -28,7 +28,7 @@ $(JARS): jars-%:
 
 conformance-clients: $(filter-out clients-ci,$(CLIENTS))
 # Old releases of Java's client cannot log in on Java 25; see OLD_JAVA in tests/support/kafka_clients.py.
-clients-sample: .tools/old-java
+clients-sample: .tools/java21
 $(CLIENTS): clients-%: $(VENV)/.installed-test
 	@$(BIN)/python -m tests.conformance.client_releases $*
 
@@ -36,7 +36,7 @@ $(CLIENTS): clients-%: $(VENV)/.installed-test
 .PHONY: jars-avro
 conformance-jars: jars-avro
 jars-avro:
-	@for version in 1.11.4 1.12.0; do \
+	@for version in 1.11.4 1.12.2; do \
 		$(MAVEN) --file tests/conformance/avro/pom.xml -Davro.version=$$version dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$(CURDIR)/.conformance/avro/$$version" || exit; \
 	done
 

@@ -73,7 +73,7 @@ $(BIN)/pip:
 	@"$(PYTHON)" -m venv $(VENV)
 
 # Programs that Debian lacks or has in an old version. Without micromamba, they must be on the PATH.
-.tools/compose .tools/kubernetes .tools/lint .tools/old-java .tools/stores: .tools/%: tools/conda.lock
+.tools/compose .tools/kubernetes .tools/lint .tools/java21 .tools/stores: .tools/%: tools/conda.lock
 	@packages=$$($(call pins,$*,$<)); \
 	if command -v micromamba >/dev/null; then \
 		rm -rf $@; \

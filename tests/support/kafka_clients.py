@@ -24,7 +24,7 @@ PROGRAMS: Final = ROOT / "tests" / "conformance" / "clients"
 BUILT: Final = ROOT / ".conformance" / "clients"
 """Where `make conformance` puts the clients that it compiles or fetches."""
 OLD_JAVA_RELEASE: Final = 21
-OLD_JAVA: Final = ROOT / ".tools" / "old-java" / "bin" / "java"
+OLD_JAVA: Final = ROOT / ".tools" / "java21" / "bin" / "java"
 """Before 3.9.1, Kafka's client logs in with `Subject.getSubject`, which throws an exception since Java 23."""
 ALL_CODECS: Final = ("none", "gzip", "snappy", "lz4", "zstd")
 PATIENCE_S: Final = 90.0
