@@ -38,14 +38,16 @@ def test_files_are_read_as_java_reads_them():
     compared = 0
     for text, verdict in zip(texts, verdicts("PropertiesJudge", [("load", each) for each in texts]), strict=True):
         theirs = None if isinstance(verdict, Thrown) else dict(zip(verdict[::2], verdict[1::2], strict=True))
+        # A control character in ISO 8859-1 counts as a sign of another encoding, and is refused.
+        encodings = ["latin-1"] * ("\x85" not in text) + ["utf-8", "utf-8-sig", "utf-16"]
         # Unlike Java, we refuse a line without a key and half of a surrogate pair.
         if theirs is None or "" in theirs or any("\ud800" <= each <= "\udfff" for each in "".join(verdict)):
             with pytest.raises(ConfigurationError, match=r"^client\.properties:\d+: "):
-                read(text.encode("latin-1"))
+                read(text.encode(encodings[0]))
         elif r"\\ud83d" not in text:  # A later line may have replaced the half of a pair.
             compared += 1
             expected = {key: value.rstrip() for key, value in theirs.items()}
-            for encoding in ("latin-1", "utf-8", "utf-8-sig", "utf-16"):
+            for encoding in encodings:
                 assert read(text.encode(encoding)) == expected, (text, encoding)
     assert compared > FILES / 2
 
