@@ -104,7 +104,7 @@ func startAtEarliest(admin *kgo.Client, group string) {
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig,
 		ResourceName: group,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: "share.auto.offset.reset", Value: kmsg.StringPtr("earliest")},
+			{Name: "share.auto.offset.reset", Value: new("earliest")},
 		},
 	}}
 	check(kerr.ErrorForCode(must(request.RequestWith(always, admin)).Resources[0].ErrorCode))
