@@ -67,7 +67,7 @@ test-alerts: $(VENV)/.installed-test ## each alert fires and resolves on a broke
 	@$(BIN)/python -m tests.manual.alerts.run $(ALERTS)
 
 # It needs Java 25.
-test-runbooks: $(VENV)/.installed-test jars-kafka-4.4 jars-mirror-4.3 ## every command of the runbooks, on real nodes
+test-runbooks: $(VENV)/.installed-test jars-kafka-4.4 jars-mirror-4.4 ## every command of the runbooks, on real nodes
 	$(call pytest,tests/manual/runbooks,$(PARALLEL))
 
 test-upgrade: $(VENV)/.installed-test ## a rolling upgrade from the previous release, and back

@@ -12,11 +12,11 @@ conformance: $(VENV)/.installed-test $(NEEDS) ## Kafka's tools, clients and prog
 
 MAVEN := mvn --quiet --batch-mode
 # The directories in .conformance, and the projects that list their jars.
-JARS := jars-kafka-4.4 jars-kafka-2.8 jars-kafka-2.4 jars-mirror-4.3 jars-streams-3.9 jars-suites-4.4
+JARS := jars-kafka-4.4 jars-kafka-2.8 jars-kafka-2.4 jars-mirror-4.4 jars-streams-3.9 jars-suites-4.4
 jars-kafka-4.4: tests/conformance/pom.xml
 jars-kafka-2.8: tests/conformance/zookeeper/pom.xml
 jars-kafka-2.4: tests/conformance/quickstart/pom.xml
-jars-mirror-4.3: tests/conformance/mirror/pom.xml
+jars-mirror-4.4: tests/conformance/mirror/pom.xml
 jars-streams-3.9: tests/conformance/streams/pom.xml
 jars-suites-4.4: tests/conformance/kafka_suites/pom.xml
 CLIENTS := clients-ci clients-sample clients-java clients-python clients-go

@@ -12,7 +12,7 @@ from typing import Final
 
 from tests.support.apache_kafka import JARS, JAVA
 
-MIRROR_JARS: Final = JARS.with_name("mirror-4.3")
+MIRROR_JARS: Final = JARS.with_name("mirror-4.4")
 MISSING: Final = None if MIRROR_JARS.is_dir() else "needs the jars of MirrorMaker 2: make conformance"
 
 _JVM: Final = (

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- MirrorMaker 2, for test_mirror_maker.py; `make conformance` copies its jars to .conformance/mirror-4.3. -->
+<!-- MirrorMaker 2, for test_mirror_maker.py; `make conformance` copies its jars to .conformance/mirror-4.4. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>raftkafka</groupId>
@@ -10,7 +10,7 @@
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>connect-mirror</artifactId>
-      <version>4.3.0</version>
+      <version>4.4.0</version>
     </dependency>
   </dependencies>
   <build>

@@ -6,4 +6,4 @@ from typing import Final
 
 from tests.support.paths import ROOT
 
-MIRROR_MAKER: Final = ROOT / ".conformance" / "mirror-4.3"
+MIRROR_MAKER: Final = ROOT / ".conformance" / "mirror-4.4"
