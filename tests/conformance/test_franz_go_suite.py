@@ -20,7 +20,7 @@ MODULE: Final = "github.com/twmb/franz-go"
 NEEDS_MORE: Final = "Scram|OAuth|SASL|TLS"
 """Tests of authentication, for which the node has no listener."""
 RECORDS: Final = 20_000
-OF_CONSUMER_PROTOCOL: Final = 10
+OF_CONSUMER_PROTOCOL: Final = 17
 OF_SHARE_GROUPS: Final = ("TestShareGroupETL", "TestShareGroupAckOnClose", "TestShareGroupOffsetsAdmin")
 
 
