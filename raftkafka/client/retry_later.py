@@ -10,6 +10,7 @@ from raftkafka.client.share.errors import RejectRecord
 from raftkafka.client.types import Headers, ShareRecord, WallClock
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.job_keys import SINCE_HEADER, UNIQUE_HEADER, is_serial
+from raftkafka.model.queues import QUEUE_PREFIX
 
 ATTEMPTS: Final = 10
 
@@ -74,6 +75,12 @@ def _cause_of(retry: RetryLater) -> str:
 
 
 def headers_of_copy(record: ShareRecord, topic: str, group: str) -> Headers:
-    """The headers of the copy that `group` will get in `topic`. It is not unique, or its own first run would replace it."""
-    others = [each for each in record.headers if each[0] not in (RETRY_HEADER, UNIQUE_HEADER, SINCE_HEADER)]
+    """The headers of the copy that `group` will get in `topic`.
+
+    A copy that may reach a topic with keys is not unique, or it could replace a job, or be replaced by its own first run.
+    Any other one stays in a retry topic, and its header `unique` may be the application's own.
+    """
+    may_meet_keys = topic != record.topic or topic.startswith(QUEUE_PREFIX) or is_serial(record.headers)
+    dropped = (RETRY_HEADER, UNIQUE_HEADER, SINCE_HEADER) if may_meet_keys else (RETRY_HEADER,)
+    others = [each for each in record.headers if each[0] not in dropped]
     return (*others, RetryMark(record.attempt, topic, group).header())

@@ -1,6 +1,6 @@
 """The headers that make a record serial or unique (docs/design/share-groups.md#keys). Layer 0.
 
-They count in a topic with `share.keys.enable`. `serial` needs no value, because it refers to the record's key. The value of
+They count in a topic with `share.keys.enable`. `serial` has no value, because it refers to the record's key. The value of
 `unique` is the unique key. A record that arrives late, as from a schedule, has `unique-since` too: the end offset that
 its partition had when the job was enqueued.
 """
@@ -30,13 +30,14 @@ class JobKeys(NamedTuple):
 
 
 def is_serial(headers: _Headers) -> bool:
-    return any(name == SERIAL_HEADER for name, _ in headers)
+    """A worker does not know the topic's configs, so a header with a value, such as a serial number, must not count."""
+    return any(name == SERIAL_HEADER and not value for name, value in headers)
 
 
 def keys_of(offset: int, key: bytes | None, headers: _Headers) -> JobKeys | None:
     """None for a record that is neither serial nor unique."""
     values = dict(headers)
-    serial = _digest(key or b"") if SERIAL_HEADER in values else None
+    serial = _digest(key or b"") if is_serial(headers) else None
     unique, since = values.get(UNIQUE_HEADER), values.get(SINCE_HEADER) or b""
     if serial is None and unique is None:
         return None

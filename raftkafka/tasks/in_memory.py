@@ -66,8 +66,9 @@ class InMemoryQueue:
         self._started_below: dict[tuple[str, bytes], int] = {}
         """For each topic and unique key, the next offset at the latest start."""
         self._free_ms: dict[str, float] = {}
-        """For each topic with a rate, the first time that no job has taken. `_slotted` has the offsets that have one."""
-        self._slotted: set[int] = set()
+        """For each topic with a rate, the first time that no job has taken."""
+        self._slotted: dict[object, int] = {}
+        """The offsets of the jobs that have taken a time, by `_work_of`."""
 
     def __enter__(self) -> Self:
         DIVERSIONS.append(self)
@@ -84,9 +85,9 @@ class InMemoryQueue:
     def jobs(self) -> list[WaitingJob]:
         """The jobs that wait, in the order in which they will run."""
         needed: dict[object, tuple[int, ShareRecord]] = {}
-        for due_ms, offset, record in sorted(self._waiting):
+        for due_ms, _, record in sorted(self._waiting):
             if not self._is_needless(record):
-                needed.setdefault(_unique_of(record) or offset, (due_ms, record))
+                needed.setdefault(_work_of(record), (due_ms, record))
         calls = [(call_in(record.value), max(0, due_ms - self._now_ms)) for due_ms, record in needed.values()]
         return [
             WaitingJob(call.task, list(call.args), dict(call.kwargs), timedelta(milliseconds=left_ms))
@@ -145,7 +146,7 @@ class InMemoryQueue:
         if report.state is JobState.DONE:
             return Cancellation.ENDED
         if any(
-            _key_of(each) == key and _unique_of(each) for due_ms, _, each in self._waiting if due_ms <= self._now_ms
+            _key_of(each) == key and _unique_of(each) for *_, each in self._waiting if each.timestamp_ms <= self._now_ms
         ):
             return Cancellation.UNKNOWN
         if report.state is JobState.RUNNING:
@@ -185,19 +186,21 @@ class InMemoryQueue:
             self._now_ms = max(self._now_ms, due_ms)
             if self._is_needless(record):
                 self._update(_key_of(record), state=JobState.DONE)
-            elif offset in self._slotted or (rate := rate_in(REGISTRY.rate_of(record.topic) or "")) is None:
-                self._slotted.discard(offset)
+            elif _work_of(record) in self._slotted or (rate := rate_in(REGISTRY.rate_of(record.topic) or "")) is None:
+                self._slotted.pop(_work_of(record), None)
                 return record
             else:
                 slot_ms = max(self._now_ms, self._free_ms.get(record.topic, 0))
                 self._free_ms[record.topic] = slot_ms + 1000 * rate.seconds / rate.records
-                self._slotted.add(offset)
+                self._slotted[_work_of(record)] = offset
                 heappush(self._waiting, (ceil(slot_ms), offset, record))
         return None
 
     def _is_needless(self, record: ShareRecord) -> bool:
-        unique = _unique_of(record)
-        return unique is not None and record.offset < self._started_below.get(unique, 0)
+        if (unique := _unique_of(record)) is None:
+            return False
+        is_replaced = self._slotted.get(unique, record.offset) != record.offset
+        return is_replaced or record.offset < self._started_below.get(unique, 0)
 
     @contextmanager
     def _retrying(self, record: ShareRecord) -> Iterator[None]:
@@ -228,6 +231,11 @@ def _key_of(record: ShareRecord) -> tuple[str, str]:
 def _unique_of(record: ShareRecord) -> tuple[str, bytes] | None:
     unique = dict(record.headers).get(UNIQUE_HEADER)
     return None if unique is None else (record.topic, unique)
+
+
+def _work_of(record: ShareRecord) -> object:
+    """It is equal for the jobs that one run stands for."""
+    return _unique_of(record) or record.offset
 
 
 def _unlocked(record: ShareRecord) -> ShareRecord:

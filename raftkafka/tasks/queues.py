@@ -22,6 +22,7 @@ from raftkafka.model.queues import APPLICATION_CONFIG, RATE_CONFIG
 from raftkafka.model.rates import rate_in
 from raftkafka.settings.validate import is_loopback
 from raftkafka.tasks.application import VARIABLE, has_name
+from raftkafka.tasks.registry import REGISTRY
 from raftkafka.tasks.rules import KEYED_PARTITION
 
 if TYPE_CHECKING:
@@ -47,8 +48,9 @@ class Queue(JobTopic):
         self._application = application
         self._needed = needed
         self._cluster = admin
-        if RATE_CONFIG in needed:
-            self.partitions = 1  # each partition gets only its part of the rate
+        # Each partition gets only its part of a rate, and a task without one may be the first to use the queue.
+        if REGISTRY.rate_of(topic):
+            self.partitions = 1
 
     async def require(self, *, replaces_rate: bool) -> None:
         """Returns once the needed configs are in force. Without `replaces_rate`, any rate will do, as during a deploy.

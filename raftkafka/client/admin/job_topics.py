@@ -70,7 +70,8 @@ class JobTopic:
     def creation(self) -> str:
         """The command with which an operator creates it."""
         configs = {**self._configs, **self._newer}
-        return shell_command("rk topic create", self.name, config=[f"{key}={each}" for key, each in configs.items()])
+        pairs, partitions = [f"{key}={each}" for key, each in configs.items()], self.partitions
+        return shell_command("rk topic create", self.name, partitions=partitions > 0 and partitions, config=pairs)
 
     @property
     def keeping(self) -> str:

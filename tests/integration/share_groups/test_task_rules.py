@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import json
 import re
 import sys
 from importlib import import_module
 
 import pytest
 
-from raftkafka.client import Admin
+from raftkafka.client import Admin, Producer, ShareConsumer
 from raftkafka.model.errors import ApiError, ConfigurationError, ErrorCode
 from raftkafka.model.queues import KEYS_CONFIG, RATE_CONFIG
+from raftkafka.model.retry_topics import retry_topic
 from raftkafka.model.rights import AclBinding, AclOperation, AclResourceType
-from raftkafka.tasks import Cancellation, JobState
+from raftkafka.tasks import Cancellation, JobState, RetryLater
 from raftkafka.tasks.queues import Queue
 from raftkafka.tasks.registry import REGISTRY
 from raftkafka.testing import BlockingCluster
@@ -50,6 +52,10 @@ def sync(text):
 def call(number):
     say("call", number, current_job().attempt)
     assert current_job().attempt == 2
+
+@task(queue="partner")
+def ping():
+    pass
 """
 
 
@@ -127,6 +133,33 @@ def test_a_retry_passes_the_rate_of_its_queue(cluster, shop, tmp_path):
         reaches(jobs[0], JobState.DONE)
     records = cluster.records("tasks.partner")
     assert (len(records), {each.partition for each in records}) == (24, {0})
+
+
+def test_a_task_without_the_rate_creates_its_queue_with_one_partition(cluster, shop):
+    shop.ping.enqueue()
+    described = rk_in_process("topic", "describe", "tasks.partner", "--json", "--bootstrap-server", cluster.bootstrap)
+    assert len(json.loads(described.out)["topics"][0]["partitions"]) == 1
+    assert "--partitions 1" in Queue(None, "tasks.partner", "g", "shop", {}).creation
+
+
+async def test_a_serial_number_in_a_header_makes_no_job_serial(cluster):
+    headers, seen = (("serial", b"SN-17"), ("unique", b"yes")), []
+
+    def handle(record):
+        seen.append(record.headers[:2])
+        if record.attempt == 1:
+            raise RetryLater(0)
+        consumer.drain()
+
+    async with Admin(cluster.bootstrap) as admin, Producer(cluster.bootstrap) as producer:
+        await admin.create_topic("devices")
+        await producer.send_and_wait("devices", b"on", headers=headers)
+        async with ShareConsumer(cluster.bootstrap, group_id="g") as consumer:
+            consumer.subscribe(["devices"])
+            await consumer.run(handle)
+        assert await admin.known_topics([retry_topic("g", "devices")])
+    assert seen == [headers, headers]
+    assert len(cluster.records("devices")) == 1
 
 
 async def test_only_a_worker_replaces_a_rate_and_too_many_partitions_are_refused(cluster):

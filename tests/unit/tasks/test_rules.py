@@ -9,7 +9,7 @@ import pytest
 from raftkafka.client.retry_later import headers_of_copy
 from raftkafka.client.types import ShareRecord
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.model.job_keys import keys_of
+from raftkafka.model.job_keys import UNIQUE_HEADER
 from raftkafka.tasks import Cancellation, InMemoryQueue, JobState, RetryLater, definition, in_memory, running, task
 from raftkafka.tasks.registry import Registry
 from raftkafka.tasks.rules import Rules
@@ -86,10 +86,24 @@ def test_unique_jobs_that_wait_together_run_once(queue):
     assert delayed.state() is second.state() is JobState.DONE
 
 
-def test_a_copy_is_not_unique():
-    record = ShareRecord("t", 0, 0, 0, None, b"", Rules(unique=b"k").headers(0), 1)
-    assert keys_of(0, None, record.headers) is not None
-    assert keys_of(0, None, headers_of_copy(record, "t", "g")) is None
+@pytest.mark.parametrize(
+    ("source", "target", "serial", "is_kept"),
+    [("tasks.q", "tasks.q", None, False), ("t", "u", None, False), ("t", "t", "key", False), ("t", "t", None, True)],
+)
+def test_a_copy_keeps_the_header_unique_only_where_no_keys_count(source, target, serial, is_kept):
+    record = ShareRecord(source, 0, 0, 0, None, b"", Rules(serial, unique=b"k").headers(), 1)
+    assert ((UNIQUE_HEADER, b"k") in headers_of_copy(record, target, "g")) == is_kept
+
+
+def test_replaced_jobs_take_no_part_of_the_rate(queue):
+    note, notes = noting(queue="q", rate="1/s")
+    note.enqueue(0)
+    first, *_ = note.using(unique="k").enqueue_many([(1,), (2,), (3,)])
+    note.enqueue(4)
+    queue.run()
+    assert first.cancel() is Cancellation.UNKNOWN
+    queue.run(advance=2)
+    assert notes == [0, 1, 4]
 
 
 def test_a_unique_job_has_no_result_and_needs_a_key(queue):
