@@ -9,6 +9,7 @@ import time
 import pytest
 
 from raftkafka.client import Admin, Producer
+from raftkafka.model.queues import GROUPS_CONFIG, KEYS_CONFIG, RATE_CONFIG
 from raftkafka.testing import Cluster
 from tests.support.command_lines.script_lines import run
 from tests.support.groups.share_queue import (
@@ -21,7 +22,7 @@ from tests.support.groups.share_queue import (
     configure,
     worker,
 )
-from tests.support.share_members import REJECT
+from tests.support.share_members import ACCEPT, REJECT
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.release
@@ -108,6 +109,24 @@ async def test_rk_why_names_each_cause(cluster):
     assert "lock_limit" in [each["cause"] for each in full["causes"]]
     assert [each["cause"] for each in late["causes"]] == ["no_members", "latest", "transaction"]
     assert "skipped or finished: 206." in late["causes"][1]["text"]
+
+
+@pytest.mark.long
+async def test_rk_why_knows_the_rules_of_a_queue(cluster):
+    configs = {GROUPS_CONFIG: "g", KEYS_CONFIG: "true", RATE_CONFIG: "100/s"}
+    await cluster.create_topic("jobs", configs=configs)
+    async with Producer(cluster.bootstrap) as producer:
+        for _ in range(3):
+            await producer.send("jobs", b"job", key=b"k", headers=[("serial", b"")], timestamp_ms=1)
+    async with worker(cluster.bootstrap, "ann", "g") as ann:
+        await eventually(ann.fetch, "the first record is delivered")
+        assert not await ann.ack((0, 0, ACCEPT))
+        causes = {
+            each["cause"]: each["text"] for each in json.loads(await run("rk why group g S --json", cluster))["causes"]
+        }
+    assert causes.keys() == {"waiting"}
+    assert "In jobs, a serial record waits" in causes["waiting"]
+    assert "limits the deliveries of jobs (100/s)" in causes["waiting"]
 
 
 async def test_rk_counts_lost_records_and_names_the_oldest_waiting_one(cluster):

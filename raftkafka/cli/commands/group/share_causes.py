@@ -22,10 +22,13 @@ from raftkafka.model.api.offsets import EARLIEST
 from raftkafka.model.api.share_state import DescribedSharePartition, UnfinishedRecords
 from raftkafka.model.errors import ApiError
 from raftkafka.model.escaping import shell_command
+from raftkafka.model.listing import some
+from raftkafka.model.queues import GROUPS_CONFIG, KEYS_CONFIG, RATE_CONFIG, groups_in
 from raftkafka.model.topics import RETRY_PREFIX
 from raftkafka.terminal.output import say, sentence
 
 _RANGES_SHOWN: Final = 5
+_TOPICS_SHOWN: Final = 5
 
 
 class Cause(NamedTuple):
@@ -65,7 +68,8 @@ async def findings_of(admin: Admin, group: GroupDescription, *, patience_s: floa
             for place, each in unfinished.items():
                 causes += _of_partition(place, each, names, configs)
             accounts = await accounts_of(admin, found, unfinished)
-            causes += [*_of_waiting(found, unfinished, accounts), *_of_losses(group.group_id, accounts, configs)]
+            causes += await _of_waiting(admin, found, unfinished, accounts)
+            causes += _of_losses(group.group_id, accounts, configs)
             if configs.get("share.auto.offset.reset") == "latest":
                 causes += await _skipped(admin, found)
             if configs.get("share.isolation.level") == "read_committed":
@@ -124,13 +128,22 @@ def _of_partition(
         yield Cause("lock_limit", place, text)
 
 
-def _of_waiting(found: GroupReport, unfinished: Unfinished, accounts: Accounts) -> Iterator[Cause]:
-    """Records that the next fetch would get."""
+async def _of_waiting(admin: Admin, found: GroupReport, unfinished: Unfinished, accounts: Accounts) -> list[Cause]:
+    """Records that the next fetch would get, unless their topic's keys or rate hold them back."""
     ready = {place: each for place, each in accounts.items() if place in unfinished and _offers(unfinished[place])}
-    if (text := oldest(ready)) is not None:
-        if {name for each in found.group.members for name in each.topics} >= {each.topic for each in ready}:
-            text += " Records are ready for any free member. If they keep waiting, the members are busy or stuck."
-        yield Cause("waiting", None, text)
+    if (text := oldest(ready)) is None:
+        return []
+    topics = sorted({each.topic for each in ready})
+    keys, rates = [await admin.describe_topic_config(each, topics) for each in (KEYS_CONFIG, RATE_CONFIG)]
+    rules = ""
+    if keyed := [each for each in topics if keys.get(each) == "true"]:
+        rules += f" In {some(keyed, _TOPICS_SHOWN)}, a serial record waits for the earlier ones with its key."
+    if rated := [f"{each} ({rates[each]})" for each in topics if rates.get(each)]:
+        rules += f" {RATE_CONFIG} limits the deliveries of {some(rated, _TOPICS_SHOWN)}."
+    if {name for each in found.group.members for name in each.topics} >= set(topics):
+        rules += " Any other records" if rules else " Records"
+        rules += " are ready for any free member. If they keep waiting, the members are busy or stuck."
+    return [Cause("waiting", None, text + rules)]
 
 
 def _offers(found: DescribedSharePartition) -> bool:
@@ -153,8 +166,13 @@ def _of_losses(group_id: str, accounts: Accounts, configs: Mapping[str, str | No
 
 
 async def _skipped(admin: Admin, found: GroupReport) -> list[Cause]:
-    """The group does not remember its first start offset, so skipped records cannot be told from finished ones."""
-    led = [each for each in found.partitions if each.log_end_offset]
+    """The group does not remember its first start offset, so skipped records cannot be told from finished ones.
+
+    In a topic that names the group, it starts at the earliest record whatever its config says.
+    """
+    named = await admin.describe_topic_config(GROUPS_CONFIG, {each.partition.topic for each in found.partitions})
+    kept = {topic for topic, groups in named.items() if found.group.group_id in groups_in(groups or "")}
+    led = [each for each in found.partitions if each.log_end_offset and each.partition.topic not in kept]
     firsts = await admin.list_offsets({each.partition: EARLIEST for each in led})
     below = {
         each.partition: (each.log_end_offset if each.current_offset is None else each.current_offset) or 0
