@@ -125,8 +125,11 @@ class Trail:
                 job = dead._replace(state=JobState.CANCELLED)
             elif key not in marks and dead in waiting and not self.unfinished:
                 return dead
-        mark = marks.get(key_of(self.id))
-        return job._replace(state=JobState.CANCELLED) if mark is not None and mark.kind in CANCELLED else job
+        if (mark := marks.get(key_of(self.id))) is None:
+            return job
+        # The canceller may have died after the schedule dropped the job, or have lost that response.
+        is_dropped = mark.kind is Kind.ASKED and not self.unfinished and self._undelivered()
+        return job._replace(state=JobState.CANCELLED) if mark.kind in CANCELLED or is_dropped else job
 
     async def _judge(self) -> list[FoundJob]:
         delivered = [each for each in self._records if not each.is_scheduled]
