@@ -24,7 +24,7 @@ from tests.simulation.keys.checks import Attempt, Job
 from tests.simulation.keys.worker import GROUP, LOCK_S, TOPIC, Worker
 from tests.simulation.mutations import _replaced
 from tests.simulation.queues.scenario import DRAIN_S, StormWithRightClocks
-from tests.simulation.run import Feature, Run, Scenario, Tally, configure
+from tests.simulation.run import Feature, Run, Scenario, StuckError, Tally, configure
 from tests.simulation.schedules.site import Site
 from tests.simulation.shares import scenario as shares
 from tests.simulation.world import CLIENTS, World
@@ -136,8 +136,22 @@ class KeyedJobs(Feature):
             return not checks.not_run(self._jobs, self._attempts)
 
         await self.world.until(is_done, timeout_s=DRAIN_S)
+        await self.run.client(self._until_finished())
         for each in self._workers:
             each.kill()
+
+    async def _until_finished(self) -> None:
+        """A job that has started may still be stuck, as after a failure or the loss of its worker. Raises StuckError."""
+        place, deadline = TopicPartition(TOPIC, 0), self.world.loop.now + DRAIN_S
+        last = max([each.offset for each in self._jobs if each.offset is not None], default=-1)
+
+        async def start_offset(admin: Admin) -> int:
+            return (await admin.list_share_group_offsets(GROUP, [place]))[place].start_offset or 0
+
+        while (start := await self._site.administer(start_offset) or 0) <= last:
+            if self.world.loop.now >= deadline:
+                raise StuckError(f"the job at offset {start} is not finished")
+            await asyncio.sleep(LOCK_S)
 
     async def inspect(self) -> None:
         started = {each.job.number for each in self._attempts}

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
+from heapq import merge
 from math import inf
 from types import SimpleNamespace
 from typing import Any
@@ -12,9 +14,11 @@ from raftkafka.client.jobs.settled import SettledLetters
 from raftkafka.client.share.later import LaterRetries
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.tasks import ticker
+from raftkafka.tasks.cron import Cron
 from raftkafka.tasks.gate import Gate
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.mutations import _replaced
+from tests.simulation.tasks.night import AUTUMN, CRONS, MINUTE_S, SPRING
 from tests.simulation.tasks.scenario import SCENARIO
 
 
@@ -80,12 +84,46 @@ def give_each_ticker_its_own_transactional_id() -> Bug:
     return _replaced(ticker, "Producer", make)
 
 
+def _with_ticks(change: Callable[[Iterator[int], int], Iterable[int]]) -> Bug:
+    """`change` gets the right ticks of the task `nightly`, and the time that they follow."""
+
+    def make(original: Any) -> Any:
+        def ticks(self: Cron, *, after: int) -> Iterator[int]:
+            right = original(self, after=after)
+            return iter(change(right, after)) if str(self).startswith(CRONS["nightly"]) else right
+
+        return ticks
+
+    return _replaced(Cron, "ticks", make)
+
+
+def skip_a_time_that_daylight_saving_skips() -> Bug:
+    """A fixed time is due only if the clock shows it."""
+    return _with_ticks(lambda right, _: (each for each in right if each != SPRING.nightly))
+
+
+def repeat_a_time_that_daylight_saving_repeats() -> Bug:
+    """A fixed time is due whenever the clock shows it."""
+    again = AUTUMN.nightly + 60 * MINUTE_S
+    return _with_ticks(lambda right, after: merge(right, [again] if again > after else []))
+
+
+def accept_a_copy_without_moving_it_to_its_queue() -> Bug:
+    async def requeue(self: LaterRetries, record: Any) -> None:
+        """The retry of a job with a rate, or a redriven serial job, is gone."""
+
+    return _replaced(LaterRetries, "requeue", lambda _: requeue)
+
+
 HUNTS = Hunts(
     SCENARIO,
     Hunt(accept_a_job_before_its_copy_is_stored, "Q1"),
     Hunt(pass_letters_without_sending_them, "Q1"),
+    Hunt(accept_a_copy_without_moving_it_to_its_queue, "Q1", seed_step=3),
     Hunt(read_the_marks_only_once, "Q2"),
     Hunt(redrive_a_discarded_job, "Q2"),
     Hunt(forget_the_ticks_before_a_worker_started, "Q3"),
     Hunt(give_each_ticker_its_own_transactional_id, "Q3"),
+    Hunt(skip_a_time_that_daylight_saving_skips, "Q3"),
+    Hunt(repeat_a_time_that_daylight_saving_repeats, "Q3"),
 )

@@ -48,7 +48,7 @@ class Tasks(Feature):
         self._night = run.choices.choice([SPRING, AUTUMN])
         self._calendar = self._site.calendar
         self._calendar.epoch_ms += self._night.start * 1000 - self._calendar.now_ms()
-        application = Application(self._site)
+        application = Application(self._site, has_rules=run.seed % 3 == 0)
         self.history = application.history
         self._fleet = Fleet(application)
         self._users = Users(application)

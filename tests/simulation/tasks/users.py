@@ -43,8 +43,11 @@ class Users:
         call, random = self._application.some_call(self._random), self._random
         fate = self._jobs[call.id] = Fate()
         delay = random.choice([None, None, None, 0.3, LONG_S])
+        key, headers = self._application.key_and_headers(call)
         try:
-            await producer.send_and_wait(TOPIC, call.encoded(), timestamp_ms=call.enqueued_ms, delay=delay)
+            await producer.send_and_wait(
+                TOPIC, call.encoded(), key=key, headers=headers, timestamp_ms=call.enqueued_ms, delay=delay
+            )
         except RaftKafkaError:
             return
         fate.is_confirmed = True
