@@ -1,7 +1,7 @@
 """The output of commands: exit codes, and names and types in the documents that `--json` prints.
 
 The commands run against an in-process cluster of two nodes, which has a group with a member, a partition being
-reassigned, quotas, and records with keys and headers. A second cluster is the source of a link, and a third has a backup.
+reassigned, quotas, and records with keys and headers. A second cluster is the source of a link, a third has a backup, and a fourth jobs.
 So a field is in the list only if a script can see it.
 """
 
@@ -23,7 +23,13 @@ from unittest.mock import patch
 
 from raftkafka.cli.commands import man
 from raftkafka.cli.main import main
-from raftkafka.client import Admin, Consumer, OffsetAndMetadata
+from raftkafka.client import Admin, Consumer, OffsetAndMetadata, Producer, RejectRecord, ShareConsumer, ShareRecord
+from raftkafka.client.jobs.calls import DEFAULT_GROUP, Call, call_in
+from raftkafka.client.jobs.ids import key_of
+from raftkafka.client.jobs.listing import LISTED_STATES, list_jobs
+from raftkafka.client.jobs.queue_view import QueueView
+from raftkafka.client.jobs.results import encoded_result, provide_results
+from raftkafka.model.queues import results_topic
 from raftkafka.testing import BlockingCluster
 from tests.support.archives import FROZEN, Archive
 from tests.support.backups import until_saved, with_backup
@@ -39,6 +45,7 @@ _CLUSTER_FILES: Final = {
 }
 _PROPERTIES: Final = {"num.partitions": "1", "default.replication.factor": "1", "log.segment.bytes": "1000000"}
 _PATIENCE_S: Final = 60
+_QUEUE: Final = "tasks.default"
 _KINDS: Final = {str: "text", bool: "true or false", int: "integer", float: "number", type(None): "null"}
 
 _WHILE_IT_RUNS: Final = """
@@ -126,6 +133,16 @@ backup status --json
 backup cancel --json
 backup now --json
 """
+_WITH_JOBS: Final = """
+jobs list --json
+jobs show dead --json
+jobs show done --json
+jobs show missing --json
+jobs retry dead --json
+jobs retry done --json
+jobs cancel delayed --yes --json
+jobs cancel done --yes --json
+"""
 _WHEN_IT_HAS_STOPPED: Final = """
 lint SERVER --json
 lint SERVER WRONG --json
@@ -209,6 +226,10 @@ def facts() -> Found:
             asyncio.run(_saved(cluster.bootstrap))
             for line in _lines(_WITH_A_BACKUP):
                 yield from _answer(f"rk {line}", ["--bootstrap-server", cluster.bootstrap], words)
+        with BlockingCluster(topics=[_QUEUE]) as cluster:
+            asyncio.run(_worked_on(cluster.bootstrap))
+            for line in _lines(_WITH_JOBS):
+                yield from _answer(f"rk {line}", ["--bootstrap-server", cluster.bootstrap], words)
         with patch.object(man, "page", side_effect=KeyboardInterrupt):
             yield from (
                 (name.replace("man", "COMMAND, interrupted"), code) for name, code in _answer("rk man", [], words)
@@ -285,6 +306,31 @@ async def _link_at_rest(bootstrap: str) -> None:
 async def _saved(bootstrap: str) -> None:
     async with Admin(bootstrap) as admin:
         await until_saved(admin)
+
+
+async def _worked_on(bootstrap: str) -> None:
+    """Leaves jobs whose ids are their states. The one that is done has a result."""
+
+    async def handle(record: ShareRecord) -> None:
+        if call_in(record.value).id == "dead":
+            raise RejectRecord("no such address")
+        await producer.send_and_wait(results_topic(_QUEUE), encoded_result("done", "sent"), key=key_of("done"))
+        consumer.drain()
+
+    async with Admin(bootstrap) as admin, Producer(bootstrap) as producer:
+        await provide_results(admin, _QUEUE)
+        for job_id, delay in (("dead", None), ("done", None), ("delayed", 3_600)):
+            call = Call(job_id, "shop.mail", ["ada"], {"text": "Hi"}, "shop", enqueued_ms=1)
+            await producer.send_and_wait(_QUEUE, call.encoded(), delay=delay)
+        async with ShareConsumer(bootstrap, group_id=DEFAULT_GROUP) as consumer:
+            consumer.subscribe([_QUEUE])
+            await consumer.run(handle)
+
+        async def are_all_listed() -> bool:
+            view = await QueueView.open(admin, _QUEUE)
+            return [each.state async for each in list_jobs(view, LISTED_STATES, 1)] == ["dead", "delayed"]
+
+        await eventually(are_all_listed, "the dead and the delayed job are listed")
 
 
 def _answer(line: str, more: Sequence[str], words: Mapping[str, str]) -> Found:
