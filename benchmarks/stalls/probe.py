@@ -18,12 +18,15 @@ from collections import Counter
 from pathlib import Path
 from types import FrameType
 from typing import Any, Final
+from unittest.mock import patch
 
 from benchmarks.stalls.backup_orders import BackupOrders
 from benchmarks.stalls.tier_orders import TierOrders
 from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.broker.controller.leader_balance import LeaderBalance
 from raftkafka.broker.controller.zookeeper import ZooKeeperChanges
+from raftkafka.broker.jobs.task_kinds import TaskKind
+from raftkafka.broker.shares import backlogs
 from raftkafka.cli.main import run
 from raftkafka.model.ids import TimestampMs
 from raftkafka.node import main
@@ -212,6 +215,12 @@ class ProbedNode(Node):
     async def order_duty(self, name: str) -> None:
         [duty] = [duty for duty, _ in self.parts.housekeeping._duties if duty.name == name]
         await duty.work()
+
+    async def order_backlogs(self) -> int:
+        """Check the backlogs as if any of them endangered its disk. Returns their size."""
+        with patch.object(backlogs, "endangers", return_value=True) as endangers:
+            await self.order_duty(TaskKind.BACKLOGS)
+        return int(endangers.call_args.args[0])
 
     async def order_tier(self, name: str, *arguments: Any) -> Any:
         return await getattr(TierOrders(self.parts), name)(*arguments)

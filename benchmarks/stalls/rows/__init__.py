@@ -14,6 +14,7 @@ from benchmarks.stalls.rows import (
     jobs,
     mirrors,
     nodes,
+    queues,
     records,
     replication,
     schedules,
@@ -45,6 +46,7 @@ _APIS: Final = (
     nodes,
     http,
     console,
+    queues,
     schemas,
 )
 _ROWS: Final = [row for module in (*_APIS, jobs, tier_logs, tiers, topics, replication, upkeep) for row in module.ROWS]

@@ -232,7 +232,6 @@ ROWS = [
     ordered("Raft's directory"),
     ordered("check of certificates and secrets"),
     ordered("review of problems"),
-    ordered("retention of backlogs"),
     job("Raft snapshot", _snapshot),
     ordered("garbage collection", "collect"),
     job("clients leave", _clients_leave),

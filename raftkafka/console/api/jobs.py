@@ -80,6 +80,7 @@ async def get_jobs(call: Call[JobsQuery, None]) -> Jobs:
     jobs = []
     async with context.workload.whole_reads, aclosing(list_jobs(view, LISTED_STATES, call.query.limit)) as found:
         async for each in found:
+            await context.workload.pace.pause()  # a large job takes as long to show as to decode
             jobs.append(_job(each))
             await context.workload.pace.pause()
     return Jobs(queues=queues, queue=queue, jobs=tuple(jobs))
