@@ -27,7 +27,7 @@ def every_job_ends(history: TaskHistory) -> Iterator[str]:
 
 def cancelled_jobs_rest(history: TaskHistory) -> Iterator[str]:
     for job_id, fate in history.jobs.items():
-        if late := [each - fate.cancelled_at for each in fate.starts if each > fate.cancelled_at]:
+        if late := [each - fate.cancelled_at for each in fate.admissions if each > fate.cancelled_at]:
             yield f"Q2: job {job_id} starts {late[0]:.4f} s after its cancellation"
 
 

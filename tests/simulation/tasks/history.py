@@ -15,6 +15,8 @@ class Fate:
 
     is_confirmed: bool = False
     starts: list[float] = field(default_factory=list)
+    admissions: list[float] = field(default_factory=list)
+    """The times of the starts. An attempt that has lost its lock before its start counts from the call of its handler."""
     has_returned: bool = False
     is_asked_to_cancel: bool = False
     cancelled_at: float = inf

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from raftkafka.cli.commands.worker.preparation import prepare, prepare_jobs
 from raftkafka.client import Admin, ShareConsumer, ShareRecord
-from raftkafka.client.jobs.calls import DEFAULT_GROUP
+from raftkafka.client.jobs.calls import DEFAULT_GROUP, call_in
 from raftkafka.client.jobs.marks import READER_RACK
 from raftkafka.client.share.rules import BACKOFF
 from raftkafka.model.errors import RaftKafkaError
@@ -17,6 +17,7 @@ from raftkafka.tasks.gate import Gate
 from raftkafka.tasks.running import describe_job, run_isolated, run_job
 from raftkafka.tasks.ticker import Ticker
 from tests.simulation.tasks.application import TOPIC, Application
+from tests.simulation.tasks.history import Fate
 from tests.simulation.world import CLIENTS
 from tests.support.simulated.loop import Incarnation
 
@@ -93,11 +94,28 @@ class Worker:
         await self._consumer.start()
         self._consumer.subscribe([TOPIC])
         self._chores = [asyncio.create_task(each) for each in (self.ticker.run(), gate.keep_sweeping())]
-        handler = partial(run_isolated, isolate=_in_child, gate=gate)
+        handler = partial(self._handle, gate)
         await self._consumer.run(handler, concurrency=self._concurrency, describe=describe_job)
         await self._consumer.stop()
 
+    async def _handle(self, gate: Gate, record: ShareRecord) -> None:
+        await run_isolated(record, partial(self._in_child, self._world.loop.now), gate)
 
-async def _in_child(record: ShareRecord, timeout_s: float | None) -> None:
-    work: Any = run_job(record)
-    await work
+    async def _in_child(self, called_at: float, record: ShareRecord, timeout_s: float | None) -> None:
+        fate = self._application.history.jobs.setdefault(call_in(record.value).id, Fate())
+        fate.admissions.append(self._world.loop.now if self._has_lock() else called_at)
+        work: Any = run_job(record)
+        await work
+
+    def _has_lock(self) -> bool:
+        """Whether the leader takes this worker for the holder of the calling handler's record."""
+        job = next(job for job, task in self._consumer._handlers.tasks.items() if task is asyncio.current_task())
+        state = self._world.newest_image.partition(job.lot.key)
+        leader = None if state is None else self._world.nodes.get(state.leader)
+        if leader is None or leader.node is None or not any(leader.partitions()):
+            return False
+        return any(
+            share.stored.deliveries.is_held_by(self._consumer._member._member_id, job.record.offset)
+            for share in leader.node.parts.shares.table
+            if share.partition.topic_partition == job.lot.key and share.stored.deliveries is not None
+        )
