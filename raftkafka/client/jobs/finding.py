@@ -151,7 +151,7 @@ class Trail:
 
     async def _waiting_letters(self) -> list[FoundJob]:
         """Those that no redrive has passed."""
-        if not (places := {each.place for each in self._letters}):
+        if not (places := sorted({each.place for each in self._letters})):
             return []
         passed = await self.queue.admin.list_share_group_offsets(progress_group(self.queue.group), places)
         return [each for each in self._letters if each.offset >= (passed[each.place].start_offset or 0)]

@@ -48,7 +48,7 @@ class QueueView:
 
     async def shares(self, places: Iterable[TopicPartition]) -> dict[TopicPartition, DescribedSharePartition]:
         """Without the partitions that the group has not fetched from."""
-        wanted = set(places)
+        wanted = sorted(set(places))
         return await self.admin.describe_share_partitions(self.group, wanted) if wanted else {}
 
     async def letters_topic(self) -> str | None:

@@ -30,7 +30,7 @@ async def sweep(queue: QueueView, producer: Producer, now_ms: int) -> None:
             old[key] = mark
     if not old:
         return
-    places = await partitions_of(admin, {each.place.topic for each in old.values()})
+    places = await partitions_of(admin, sorted({each.place.topic for each in old.values()}))
     firsts = await admin.list_offsets(dict.fromkeys(places, EARLIEST))
     for key, mark in old.items():
         if mark.place in firsts and firsts[mark.place].offset <= mark.offset:
