@@ -17,8 +17,9 @@ from tests.deployment.machines.application import Application
 from tests.deployment.machines.obstacles import until_none
 from tests.deployment.machines.site import NODES, Site, host_name, shell, side_by_side
 from tests.deployment.systemd.archive import make_archive
-from tests.deployment.systemd.machine import PYTHON, PYTHON_LINK
+from tests.deployment.systemd.machine import PYTHON_LINK
 from tests.support.release import PREVIOUS_RELEASE, check_out
+from tests.support.service_python import PYTHON
 
 WRITE_BUNDLES = f"rk deploy {' '.join(map(host_name, NODES))} --out cluster"
 OLD_PYTHON = "/usr/bin/python3"

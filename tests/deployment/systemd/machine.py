@@ -13,7 +13,6 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import uuid
 from collections.abc import Iterator, Mapping, Sequence
@@ -22,6 +21,7 @@ from types import TracebackType
 from typing import Final, NoReturn, Self
 
 from tests.deployment.systemd.control_group import ControlGroup
+from tests.support.service_python import PYTHON, why_no_python
 from tests.support.waiting import wait_until
 
 PATIENCE_S: Final = 120.0
@@ -35,9 +35,8 @@ ENVIRONMENT: Final = {
     "LANG": "C.UTF-8",
     "HOME": "/root",
 }
-PYTHON: Final = Path(sys.executable).resolve()
-"""The interpreter behind the tests' virtual environment. A machine has it as `PYTHON_LINK`."""
 PYTHON_LINK: Final = "/usr/local/bin/python3.15"
+"""Where a machine has `PYTHON`."""
 _MASKED: Final = (
     "systemd-networkd.service",
     "systemd-resolved.service",
@@ -64,13 +63,6 @@ def why_no_machine() -> str | None:
     if missing:
         return f"needs the packages {', '.join(sorted(missing))}"
     return why_no_python()
-
-
-def why_no_python() -> str | None:
-    """Why a service cannot use `PYTHON`, or None if it can."""
-    if str(PYTHON).startswith(("/home/", "/root/", "/tmp/")):
-        return f"needs a Python that services can see, not {PYTHON}"
-    return None
 
 
 class MachineError(Exception):

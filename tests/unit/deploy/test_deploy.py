@@ -20,8 +20,8 @@ import pytest
 
 from raftkafka.cli.main import main
 from raftkafka.settings.load import load
-from tests.deployment.systemd.machine import PYTHON, why_no_python
 from tests.support.paths import ROOT
+from tests.support.service_python import PYTHON, why_no_python
 
 DEPLOY = ROOT / "deploy"
 SCRIPTS = ("install.sh", "uninstall.sh")
