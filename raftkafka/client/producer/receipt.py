@@ -19,8 +19,8 @@ class Receipt(Future[RecordMetadata]):
     """The result, which can be read without the future's lock."""
 
     def succeed(self, metadata: RecordMetadata) -> None:
-        self._metadata = metadata
         self.set_result(metadata)
+        self._metadata = metadata  # last: a future that has given its result must be done
 
     def fail(self, loss: Loss) -> bool:
         """Add the record to `loss`. Returns whether the program is not watching."""

@@ -11,7 +11,7 @@ from raftkafka.client import losses as limits
 from raftkafka.client.outputs import Outputs
 from raftkafka.client.producer.receipt import Receipt
 from raftkafka.client.producer.thread_losses import ThreadLosses
-from raftkafka.client.types import RecordsLostError
+from raftkafka.client.types import RecordMetadata, RecordsLostError
 from raftkafka.model.errors import ApiError, ErrorCode
 
 
@@ -149,3 +149,15 @@ def test_old_losses_are_summed_for_each_living_thread(monkeypatch, threads):
     threads[2](losses.sender)
     assert [threads[each](flushed, losses) for each in (2, 1, 0)] == [30, 30, 1]
     assert ended(losses) == 0
+
+
+def test_a_receipt_gives_no_result_before_it_is_done():
+    class Interrupted(Receipt):
+        def set_result(self, result):
+            with pytest.raises(TimeoutError):  # as another thread may ask at this moment
+                self.result(0)
+            super().set_result(result)
+
+    receipt, metadata = Interrupted(), RecordMetadata("t", 0, 0, 0)
+    receipt.succeed(metadata)
+    assert receipt.result(0) == metadata
