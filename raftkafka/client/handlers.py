@@ -8,12 +8,14 @@ from __future__ import annotations
 import os
 import signal
 import threading
+from annotationlib import Format
 from collections.abc import Awaitable, Callable, Generator, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from functools import partial
 from inspect import (
+    Signature,
     isasyncgen,
     isasyncgenfunction,
     isawaitable,
@@ -27,6 +29,14 @@ from types import coroutine
 from typing import Any
 
 
+def signature_of(function: Callable[..., object]) -> Signature:
+    """The parameters that a caller must supply. Their annotations may name types that do not exist at run time.
+
+    It is the signature of the outermost decorator, which may supply some arguments of the wrapped function itself.
+    """
+    return signature(function, follow_wrapped=False, annotation_format=Format.FORWARDREF)
+
+
 def check_handler[Record](handler: Callable[[Record], object]) -> None:
     """Raises TypeError."""
     if not callable(handler):
@@ -35,7 +45,7 @@ def check_handler[Record](handler: Callable[[Record], object]) -> None:
         raise TypeError("the handler must not yield: calling a generator function does not run its body")
     with suppress(ValueError):  # some built-in functions have no signature
         try:
-            signature(handler, follow_wrapped=False).bind(None)
+            signature_of(handler).bind(None)
         except TypeError as error:  # every record would fail
             raise TypeError(f"the handler must take one argument, the record: {error}") from None
 

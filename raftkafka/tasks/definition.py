@@ -8,11 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from functools import partial, update_wrapper
-from inspect import isasyncgenfunction, isfunction, isgeneratorfunction, signature, unwrap
+from inspect import isasyncgenfunction, isfunction, isgeneratorfunction, unwrap
 from operator import methodcaller
 from types import FunctionType
 from typing import Any, NamedTuple, Protocol, Self, TypedDict, Unpack, cast, overload
 
+from raftkafka.client.handlers import signature_of
 from raftkafka.client.jobs.calls import DEFAULT_QUEUE, Call
 from raftkafka.client.producer.due_times import Delay, due_ms_of
 from raftkafka.client.types import WallClock
@@ -51,8 +52,7 @@ class Task[**P, R]:
         self.queue: str = entry.queue
         self._function = function
         self._entry: Entry = entry
-        # A decorator below `task` may supply some of the arguments itself.
-        self._signature = signature(function, follow_wrapped=False)
+        self._signature = signature_of(function)
         self._fitting_shape: tuple[object, ...] = ()
         """The number of arguments and the keywords of the last call that fitted the signature."""
         self._options = _Options()
@@ -224,7 +224,7 @@ def task[**P, R](
     entry = Entry(
         name or path_of(function), function, queue=queue, module=function.__module__, limits=limits, cron=cron
     )
-    entry.rules = rules_of(signature(function, follow_wrapped=False), queue, options.get("serial"), options.get("rate"))
+    entry.rules = rules_of(signature_of(function), queue, options.get("serial"), options.get("rate"))
     if entry.rules.serial is not None and limits.retries is not None:
         raise ValueError(
             "a serial job keeps its place, so it is retried with the group's back-off: leave out retries and backoff"
@@ -246,7 +246,7 @@ def _cron_of(function: FunctionType, expression: str | None, zone: str | None) -
             raise ValueError("zone applies only to a task with cron")
         return None
     try:
-        signature(function, follow_wrapped=False).bind()
+        signature_of(function).bind()
     except TypeError as error:
         raise TypeError(f"a task with cron is called without arguments: {error}") from None
     return Cron(expression, zone)

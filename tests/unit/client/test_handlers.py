@@ -8,7 +8,7 @@ import threading
 
 import pytest
 
-from raftkafka.client.handlers import HandlerThreads
+from raftkafka.client.handlers import HandlerThreads, check_handler
 from tests.support.waiting import PATIENCE_S
 
 PROGRAM = """
@@ -54,3 +54,12 @@ def test_the_process_waits_for_a_handlers_thread_but_not_for_the_hung_handler():
         [sys.executable, "-c", PROGRAM], capture_output=True, text=True, timeout=PATIENCE_S, check=True
     )
     assert (ended.stdout, ended.stderr) == ("uploaded\n", "")
+
+
+def test_a_handler_may_name_a_type_that_only_type_checkers_import():
+    module = {}
+    source = "def fits(record: Absent) -> int.absent: ...\ndef lacks() -> Absent: ..."
+    exec(compile(source, "handlers.py", "exec", dont_inherit=True), module)
+    check_handler(module["fits"])
+    with pytest.raises(TypeError, match="must take one argument"):
+        check_handler(module["lacks"])

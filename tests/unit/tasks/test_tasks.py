@@ -19,6 +19,7 @@ from hypothesis import strategies as st
 from raftkafka.client import ApiError, ShareRecord
 from raftkafka.client.jobs.calls import Call, call_in
 from raftkafka.tasks import InMemoryQueue, RejectRecord, RetryLater, WaitingJob, current_job, in_memory, task
+from raftkafka.tasks.registry import REGISTRY
 from raftkafka.tasks.running import run_job
 from tests.support.example_counts import examples
 
@@ -331,3 +332,13 @@ def test_a_type_checker_sees_the_parameters_of_a_task(tmp_path):
     command = [sys.executable, "-m", "mypy", "--strict", "--follow-imports=silent", "--config-file=", "-c", TYPED]
     checked = subprocess.run([*command, f"--cache-dir={tmp_path}"], capture_output=True, text=True, check=False)
     assert checked.returncode == 0, checked.stdout + checked.stderr
+
+
+@pytest.mark.parametrize("options", [{}, {"serial": "customer"}, {"cron": "0 0 1 1 *"}])
+def test_a_task_may_name_a_type_that_only_type_checkers_import(options, monkeypatch):
+    monkeypatch.setattr(REGISTRY, "add", lambda entry: None)
+    module = {"__name__": __name__}
+    exec(compile("def bill(customer: Absent = 1) -> Later: ...", "bills.py", "exec", dont_inherit=True), module)
+    bill = task(name="bill", **options)(module["bill"])
+    with InMemoryQueue(), pytest.raises(TypeError, match="do not fit task bill"):
+        bill.enqueue(1, 2)
