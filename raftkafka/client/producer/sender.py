@@ -255,7 +255,7 @@ class Sender:
             leadership = self._router.view.leadership(name, partition)
             if leadership is None or leadership.leader == NO_NODE:
                 if leadership is None and (refusal := self._router.why_missing(name, partition)) is not None:
-                    self._refuse_unsent(queue, refusal)
+                    self._refuse_unwritten(queue, refusal)
                 self._router.request_update()  # `_on_update` wakes the queue
                 continue
             if self._identity is not None and queue.producer_id < 0 and not self._may_number(queue, self._identity):
@@ -490,10 +490,15 @@ class Sender:
             if base_offset != UNKNOWN_OFFSET:
                 base_offset += batch.record_count
 
-    def _refuse_unsent(self, queue: PartitionQueue, error: ApiError) -> None:
-        """Fail the unsent batches at the head. A sent batch has an unknown outcome and waits for its deadline."""
-        while queue.waiting and not queue.waiting[0].sent:
-            self._accumulator.fail(queue.waiting.popleft(), error)
+    def _refuse_unwritten(self, queue: PartitionQueue, error: ApiError) -> None:
+        """Fail the batches at the head that no attempt has written. A doubtful batch waits for its deadline."""
+        numbered = False
+        while queue.waiting and not queue.waiting[0].doubtful:
+            batch = queue.waiting.popleft()
+            numbered = numbered or batch.numbers is not None
+            self._accumulator.fail(batch, error)
+        if numbered:
+            queue.begin_epoch()
 
     def _unreachable(self, queue: PartitionQueue, error: RaftKafkaError) -> None:
         queue.last_error = error

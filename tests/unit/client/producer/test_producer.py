@@ -523,6 +523,40 @@ async def test_a_partition_that_does_not_exist_is_refused_soon_and_harms_no_othe
         assert producer._accumulator.used_bytes == 0
 
 
+async def test_a_refused_record_fails_soon_if_its_topic_was_recreated_without_its_partition(cluster, monkeypatch):
+    monkeypatch.setattr("raftkafka.client.connection.missing_partitions.PATIENCE_S", 0)
+    cluster.add_topic("t", 1, 1)
+    async with producer_of(cluster) as producer:
+        await producer.send_and_wait("t", b"old", partition=1)
+        partitions = cluster.add_topic("t", 1)
+        cluster.topic_id = lambda _: b"another".ljust(16, b"\0")
+        cluster.topics["another"] = partitions
+        with pytest.raises(ApiError, match="there is no partition 1"):
+            await producer.send_and_wait("t", b"refused", partition=1)
+        partitions.append(type(partitions[0])(1))
+        await producer.send_and_wait("t", b"new", partition=1)
+    assert partitions[1].values() == [b"new"]
+    assert [numbers[1:] for (numbers,) in cluster.numbers] == [(0, 0), (0, 1), (1, 0)]
+
+
+@pytest.mark.long
+async def test_a_record_in_doubt_is_not_called_refused_if_its_partition_is_gone(cluster, monkeypatch):
+    monkeypatch.setattr("raftkafka.client.connection.missing_partitions.PATIENCE_S", 0)
+    cluster.add_topic("t", 1, 1)
+
+    def write_and_recreate(node, request):
+        if not isinstance(request, Produce):
+            return NotImplemented
+        cluster.add_topic("t", 1)
+        cluster.topic_id = lambda _: b"another".ljust(16, b"\0")
+        return ApiError(ErrorCode.REQUEST_TIMED_OUT)
+
+    cluster.script = write_and_recreate
+    async with producer_of(cluster, delivery_timeout_ms=1_000) as producer:
+        with pytest.raises(ApiError, match="the outcome is unknown"):
+            await producer.send_and_wait("t", b"x", partition=1)
+
+
 async def test_a_partition_that_was_just_added_is_waited_for(cluster):
     partitions = cluster.add_topic("t", 1)
     async with producer_of(cluster) as producer:
