@@ -80,7 +80,7 @@ class BlockingProducer:
             BufferFullError: `buffer_memory` has stayed full for `max_block_ms`; the record was not accepted.
             ApiError: MESSAGE_TOO_LARGE if the record exceeds `max_request_size`. In a process of a pool, any failure.
             NotRunningError: after `stop`.
-            TypeError: the topic, key, value or a header has the wrong type.
+            TypeError: the topic, partition, key, value or a header has the wrong type.
             ValueError: both `delay` and `at` are given, or `at` has no time zone.
         """
         future = self._send(topic, partition, (key, value, timestamp_ms, headers, delay, at), None)

@@ -14,6 +14,7 @@ from asyncio.tasks import sleep
 from collections.abc import Callable, Sequence
 from datetime import datetime
 from functools import partial
+from operator import index
 from random import Random
 from threading import get_ident
 from types import TracebackType
@@ -379,7 +380,7 @@ class Producer(Transactional):
             NotRunningError: before `start` or after `stop`.
             TransactionStateError: the producer has a `transactional_id`, and no transaction is open.
             WrongThreadError: the call does not come from the producer's event loop.
-            TypeError: the topic, key, value or a header has the wrong type.
+            TypeError: the topic, partition, key, value or a header has the wrong type.
             ValueError: both `delay` and `at` are given, or `at` has no time zone.
         """
         if delay is not None or at is not None:
@@ -590,7 +591,7 @@ class Producer(Transactional):
 
     def _check_record(self, topic: str, partition: int | None, size_bytes: int) -> None:
         checked_topic(topic)
-        if partition is not None and partition < 0:
+        if partition is not None and index(partition) < 0:
             raise ValueError(f"partition {partition} is negative")
         if size_bytes > self._record_bytes_max:
             raise ApiError(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from operator import index
 
 from raftkafka.client.connection.cluster_view import TopicView
 from raftkafka.client.producer.accumulator import Accumulator
@@ -60,11 +61,12 @@ class Route:
         """Return a partition's queue. If the partition does not exist yet, its records wait for it or time out.
 
         Raises:
+            TypeError: the partition is no integer. Its queue would stand in for that of an equal integer.
             ValueError: the partition is negative.
         """
         queue = self._queues.get(partition)
         if queue is None:
-            if partition < 0:
+            if index(partition) < 0:
                 raise ValueError(f"partition {partition} is negative")
             queue = self._queues[partition] = self._accumulator.queue(TopicPartition(self._view.name, partition))
             if partition < self.partitions:

@@ -557,6 +557,17 @@ async def test_a_record_in_doubt_is_not_called_refused_if_its_partition_is_gone(
             await producer.send_and_wait("t", b"x", partition=1)
 
 
+async def test_a_float_as_partition_is_refused_and_harms_no_later_record(cluster):
+    cluster.add_topic("t", 1)
+    async with producer_of(cluster, partitioner=lambda key, count: 0.0) as producer:
+        with pytest.raises(TypeError, match="'float'"):
+            await producer.send_batch("t", [b"x"], partition=0.0)
+        for given in ({"partition": 0.0}, {"key": b"k"}) * 2:
+            with pytest.raises(TypeError, match="'float'"):
+                await producer.send_and_wait("t", b"x", **given)
+        assert (await producer.send_and_wait("t", b"y", partition=0)).offset == 0
+
+
 async def test_a_partition_that_was_just_added_is_waited_for(cluster):
     partitions = cluster.add_topic("t", 1)
     async with producer_of(cluster) as producer:
