@@ -90,8 +90,8 @@ def candidates(keys: Sequence[IssuerKey], header: Mapping[str, Any]) -> list[Iss
 
 
 def base64url_decode(text: str) -> bytes:
-    """JOSE leaves out the padding (RFC 7515, section 2). Raises ValueError."""
-    return base64.urlsafe_b64decode((text + "=" * (-len(text) % 4)).encode())
+    """JOSE leaves out the padding (RFC 7515, section 2). Some issuers use the standard alphabet. Raises ValueError."""
+    return base64.urlsafe_b64decode(text.replace("+", "-").replace("/", "_").encode())
 
 
 def _is_for_signatures(members: Mapping[str, Any]) -> bool:
