@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Generator, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
 from datetime import datetime
@@ -31,7 +31,7 @@ from raftkafka.tasks.rules import KEYED_PARTITION, NO_RULES, Rules, configs_for
 ENQUEUE_TIMEOUT_S: Final = 15.0
 """It outlasts a failover, and ends before a web server gives its request up."""
 OPEN_FOR_S: Final = 600.0
-"""A queue is opened again after this time: if it was deleted, a send has created it with the default retention."""
+"""A queue is opened again after this time, because its configs may have been removed."""
 FLIGHT_BYTES: Final = 1 << 20
 
 
@@ -44,6 +44,15 @@ class _Opening:
     until: float
     is_open: bool = False
     """Whether a caller has seen it succeed."""
+    topic_id: bytes | None = None
+
+    def is_outdated_by(self, topic_id: bytes | None) -> bool:
+        """Note the id after a send. If the queue was deleted, that send has created a topic without its configs."""
+        if self.topic_id is None:
+            self.topic_id = topic_id
+        elif topic_id is not None and topic_id != self.topic_id:
+            self.until = 0
+        return not self.until
 
     def may_succeed(self) -> bool:
         return self.outcome.exception() is None if self.outcome.done() else self.pid == os.getpid()
@@ -104,30 +113,35 @@ class Sending:
 
     def _futures(self) -> Iterator[Future[Any]]:
         """The caller waits for each before it takes the next."""
+        stored: list[RecordMetadata] = []
         if DIVERSIONS:
-            stored = [
+            stored += [
                 DIVERSIONS[-1]._add(self._topic, each, self._delay, self._at, self._headers) for each in self._values
             ]
-        else:
-            producer, stored = shared_producer(), []
-            if self._calls:
-                application = self._calls[0].application or ""
-                opening = _opening(producer, self._topic, application, self._timeout_s, self._rules)
-                if not opening.is_open:
-                    yield opening.outcome
-                    opening.outcome.result()
-                    opening.is_open = True
-                if self._rules.unique is not None and not (self._delay is None and self._at is None):
-                    yield (asking := producer._run_beside(partial(self._note_end, client_settings())))
-                    asking.result()
+        elif self._calls:
+            producer = shared_producer()
+            opening = yield from self._opened(producer)
+            if self._rules.unique is not None and not (self._delay is None and self._at is None):
+                yield (asking := producer._run_beside(partial(self._note_end, client_settings())))
+                asking.result()
             for flight in self._flights():
                 for sent in [self._send(producer, each) for each in flight]:
                     yield sent
                     stored.append(sent.result())
+            if opening.is_outdated_by(producer._topic_id(self._topic)):
+                yield from self._opened(producer)
         self._enqueued = [
             Enqueued(call.id, each.topic, each.partition, each.offset)
             for call, each in zip(self._calls, stored, strict=True)
         ]
+
+    def _opened(self, producer: BlockingProducer) -> Generator[Future[None], None, _Opening]:
+        opening = _opening(producer, self._topic, self._calls[0].application or "", self._timeout_s, self._rules)
+        if not opening.is_open:
+            yield opening.outcome
+            opening.outcome.result()
+            opening.is_open = True
+        return opening
 
     async def _note_end(self, settings: dict[str, Any]) -> None:
         """With the queue's present end, its leader can tell whether another job has started after this enqueue."""

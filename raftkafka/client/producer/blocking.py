@@ -203,6 +203,11 @@ class BlockingProducer:
             finally:
                 thread.stop(is_orderly=False)
 
+    def _topic_id(self, topic: str) -> bytes | None:
+        """None unless this process has the topic's metadata."""
+        view = None if (thread := self._thread) is None else thread._producer._router.view.topic(topic)
+        return None if view is None else view.topic_id
+
     def _sends(self, line: Line) -> bool:
         """Whether to accept a record from a handler that works on a line of a producer."""
         if self._is_stopped or PROCESS.is_exiting or is_uwsgi_master() or line.subject is Subject.ECHO:

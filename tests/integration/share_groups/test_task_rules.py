@@ -199,3 +199,11 @@ async def test_a_user_that_cannot_read_or_set_the_config_is_refused(new_cluster)
                 await root.create_acls([right])
                 with pytest.raises(ConfigurationError, match=f"rk config set {KEYS_CONFIG}=true"):
                     await Queue(ann, TOPIC, "g", "shop", {KEYS_CONFIG: "true"}).require(replaces_rate=False)
+
+
+async def test_a_queue_that_a_send_has_created_again_gets_its_configs_at_once(shop, cluster):
+    await shop.book.aenqueue("ann", "first")
+    async with Admin(cluster.bootstrap) as admin:
+        await admin.delete_topics([TOPIC])
+        await shop.book.aenqueue("ann", "second")
+        assert await admin.describe_topic_config(KEYS_CONFIG, [TOPIC]) == {TOPIC: "true"}
