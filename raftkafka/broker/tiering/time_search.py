@@ -8,7 +8,8 @@ and one block.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncGenerator, Iterator, Sequence
+from contextlib import aclosing
 from functools import partial
 from operator import attrgetter, itemgetter
 
@@ -41,19 +42,20 @@ class TimeSearch:
     async def run(self, manifest: str) -> Found | None:
         """The record's timestamp, offset and leader epoch, or None. Raises StoreError."""
         newest: Found | None = None
-        async for key in self._promising_blocks(manifest):
-            content = await loaded(partial(self._take_block, key))
-            # The search may have to decompress batches, so it runs in a thread.
-            found = await asyncio.get_running_loop().run_in_executor(None, self._search_block, content)
-            if found is None:
-                continue
-            timestamp_ms, offset, _ = found
-            if _rank(timestamp_ms, offset) <= self._rank_to_beat:
-                continue
-            if not self._wants_newest:
-                return found
-            newest = found
-            self._rank_to_beat = _rank(timestamp_ms, offset)
+        async with aclosing(self._promising_blocks(manifest)) as keys:
+            async for key in keys:
+                content = await loaded(partial(self._take_block, key))
+                # The search may have to decompress batches, so it runs in a thread.
+                found = await asyncio.get_running_loop().run_in_executor(None, self._search_block, content)
+                if found is None:
+                    continue
+                timestamp_ms, offset, _ = found
+                if _rank(timestamp_ms, offset) <= self._rank_to_beat:
+                    continue
+                if not self._wants_newest:
+                    return found
+                newest = found
+                self._rank_to_beat = _rank(timestamp_ms, offset)
         return newest
 
     def _take_block(self, key: BlockKey) -> memoryview:
@@ -76,12 +78,13 @@ class TimeSearch:
                 return found
         return None
 
-    async def _promising_blocks(self, name: str) -> AsyncIterator[BlockKey]:
+    async def _promising_blocks(self, name: str) -> AsyncGenerator[BlockKey]:
         """The blocks below a manifest or a page that may have a result."""
         for entry in self._promising(await self._objects.entries(self._directory, name)):
             if entry.is_page:
-                async for key in self._promising_blocks(entry.name):
-                    yield key
+                async with aclosing(self._promising_blocks(entry.name)) as keys:
+                    async for key in keys:
+                        yield key
             else:
                 index = await loaded(partial(self._objects.index, self._directory, entry))
                 for block in self._promising(index.blocks):
