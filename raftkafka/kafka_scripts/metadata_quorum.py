@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 import sys
-from base64 import urlsafe_b64decode, urlsafe_b64encode
+from base64 import b64decode, urlsafe_b64encode
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final, NoReturn
 
@@ -168,7 +168,7 @@ def _encoded(directory_id: bytes) -> str:
 def _decoded(text: str) -> bytes:
     """Raises UsageError."""
     try:
-        directory_id = urlsafe_b64decode(text + "==")
+        directory_id = b64decode(text.rstrip("="), altchars=b"-_", padded=False, ignorechars=b"")
     except ValueError:
         directory_id = b""
     if len(directory_id) != 16:
