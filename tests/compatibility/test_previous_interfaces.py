@@ -32,6 +32,7 @@ PROMISED = {metrics.facts: shown.metrics, package.facts: shown.package}
 """The manual refers to `--help` and to the OpenAPI document for all their facts. Settings files are stored data."""
 NO_OVERWRITE = "a redrive writes to a retry topic, so it cannot set a key back"
 CHANGED = {
+    package.facts: {"python": "one current Python needs one build; the changelog has the step"},
     commands.of_rk: {
         "rk consume --isolation-level default": "it follows the output, so that no aborted record is printed unmarked",
         "rk group redrive --overwrite-newer": NO_OVERWRITE,
