@@ -13,7 +13,7 @@ import heapq
 import itertools
 import warnings
 from collections import deque
-from collections.abc import Callable, Coroutine
+from collections.abc import AsyncGenerator, Callable, Coroutine
 from random import Random
 from typing import Any, Protocol
 
@@ -250,6 +250,12 @@ class SimLoop(asyncio.BaseEventLoop):
                 self._all_tasks.append(owner)
             owner.keep(task)
         return task
+
+    def _asyncgen_finalizer_hook(self, generator: AsyncGenerator[Any, Any]) -> None:
+        """A killed process never closes what it has abandoned. asyncio calls `aclose` at once, which would then warn."""
+        self._asyncgens.discard(generator)
+        if not self.is_closed():
+            self.call_soon(lambda: self.create_task(generator.aclose()))
 
     def _on_error(self, loop: Any, context: dict[str, Any]) -> None:
         handle = context.get("handle")
