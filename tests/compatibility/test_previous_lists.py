@@ -11,6 +11,11 @@ pytestmark = pytest.mark.long
 
 LATENCY = "rk bench latency logs --records 20 --rate 1000 --json"
 LATENCY_FIELDS = [f"document.{each}" for each in ("max_ms", "p50_ms", "p95_ms", "p999_ms", "p99_ms", "records")]
+RENAMED_PARAMETERS = [
+    "task(function)",
+    "Task.__call__",
+    *[f"Task.{call}({each})" for call in ("__call__", "enqueue", "aenqueue") for each in ("*args", "**kwargs")],
+]
 EDITED = {
     **{
         f"{LATENCY}: {each}": "it runs on another topic, because one with other records is refused"
@@ -18,6 +23,7 @@ EDITED = {
     },
     **dict.fromkeys(("InvalidSchemaError.code", "RegistryError.code"), "the docs show `code` only for other errors"),
     "Admin.redrive_dead_letters(overwrite_newer)": "a redrive writes to a retry topic, so it cannot set a key back",
+    **dict.fromkeys(RENAMED_PARAMETERS, "its type parameters have other names, which no program can use"),
     "Admin.delete_topics(names)": "it also takes described topics",
     "Consumer.__anext__": "its annotation names the coroutine, because it notes its caller before that runs",
 }
