@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import gc
 import json
-import multiprocessing
 import shlex
 import signal
 import subprocess
@@ -22,6 +21,7 @@ from functools import partial
 from pathlib import Path
 
 from tests.simulation.appends import both_ways
+from tests.simulation.pools import forking_pool
 from tests.simulation.run import Outcome
 from tests.simulation.scenarios import DEFAULT, SCENARIOS
 
@@ -133,8 +133,7 @@ def simulate(plan: Plan, seed: int, *, readable: bool = False) -> Outcome:
 
 
 def _outcomes(plan: Plan) -> Iterator[Outcome]:
-    context = multiprocessing.get_context("fork")
-    with context.Pool(plan.jobs, initializer=gc.disable, maxtasksperchild=SEEDS_PER_PROCESS) as pool:
+    with forking_pool(plan.jobs, tasks_each=SEEDS_PER_PROCESS, initializer=gc.disable) as pool:
         yield from pool.imap_unordered(partial(_guarded, plan), plan.seeds)
 
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import argparse
-import multiprocessing
 import sys
 from functools import partial
 
 from tests.simulation.detection import Detection, MutationOutOfDateError
+from tests.simulation.pools import forking_pool
 from tests.simulation.scenarios import DEFAULT, HUNTS, SELECTIONS
 
 
@@ -32,7 +32,7 @@ def main(arguments: list[str] | None = None) -> int:
         parser.error(f"the bugs are {', '.join(known)}")
     rows = [each for each in rows if each[1] in (options.names or known)]
     missed = 0
-    with multiprocessing.get_context("fork").Pool(options.jobs, maxtasksperchild=1) as pool:
+    with forking_pool(options.jobs, tasks_each=1) as pool:
         for scenario, found in pool.imap(partial(_detect, seeds_max=options.seeds), rows):
             missed += found.seeds is None
             name = found.name.replace("_", " ")

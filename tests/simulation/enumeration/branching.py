@@ -77,6 +77,16 @@ def explore(root: Case, cluster: Cluster, names: Collection[str]) -> list[Result
     return [results.get(name) or Result(name, "the case was not reached, or its process died") for name in names]
 
 
+def _fork(loop: asyncio.AbstractEventLoop) -> int:
+    """As `os.fork`, in which asyncio forgets the running loop and task."""
+    task = asyncio.current_task(loop)
+    if not (child := os.fork()):
+        asyncio._set_running_loop(loop)
+        if task is not None:
+            asyncio._enter_task(loop, task)
+    return child
+
+
 class _Tree:
     def __init__(self, names: Collection[str], results: IO[bytes]) -> None:
         self.names, self.results = set(names), results
@@ -113,10 +123,9 @@ class Run:
                 continue
             if case.ends_process and self.cluster.is_single:
                 tree.waiting.append(Run(tree, self.cluster.after_kill(), case, name))
-            elif child := os.fork():
+            elif child := _fork(self.cluster.loop):
                 os.waitpid(child, 0)
             else:
-                asyncio._set_running_loop(self.cluster.loop)  # asyncio forgets it in a fork
                 self._case, self._result, self._is_fork = case, Result(name), True
                 tree.waiting.clear()
                 self._strike()

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import gc
 import math
-import multiprocessing
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -22,6 +21,7 @@ from tests.simulation.enumeration.crashes import CRASH, SECOND_CRASH, CrashPoint
 from tests.simulation.enumeration.damage import DAMAGE, ENDING
 from tests.simulation.enumeration.disk import Call
 from tests.simulation.enumeration.scripts import SCRIPTS
+from tests.simulation.pools import forking_pool
 
 FAMILIES: Final = (CRASH, SECOND_CRASH, DAMAGE, CALL)
 CASES_PER_PROCESS: Final = 100
@@ -95,7 +95,7 @@ def run_cases(names: Iterable[str], *, jobs: int = 1, readable: bool = False) ->
         for each in by_script.values()
         for at in range(0, len(each), CASES_PER_PROCESS)
     ]
-    with multiprocessing.get_context("fork").Pool(jobs, initializer=gc.disable, maxtasksperchild=1) as pool:
+    with forking_pool(jobs, tasks_each=1, initializer=gc.disable) as pool:
         for results in pool.imap(partial(_run_portion, readable=readable), portions):
             yield from results
 
