@@ -1,9 +1,11 @@
 """Which tests of the previous release run on today's code, and how their failures are judged."""
 
+import ast
+
 import pytest
 
 from tests.compatibility.previous.excuses import Kind, complaints
-from tests.compatibility.previous.tree import CANDIDATES, candidates
+from tests.compatibility.previous.tree import CANDIDATES, candidates, follow_moves
 from tests.support.paths import ROOT
 from tests.support.release import PREVIOUS_RELEASE, HistoryMissingError, check_out
 
@@ -43,3 +45,19 @@ def checkout(request, tmp_path):
 
 def test_every_area_of_a_checkout_has_tests(checkout):
     assert {area for area, files in candidates(checkout).items() if files} == CANDIDATES.keys()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("checkout", ["previous"], indirect=True)
+def test_the_old_scaffolding_finds_what_it_imports(checkout):
+    """One missing name ends every old test, and only the release check runs those."""
+    follow_moves(checkout)
+    imports = {
+        ast.unparse(node)
+        for file in (checkout / "tests" / "support").rglob("*.py")
+        for node in ast.walk(ast.parse(file.read_bytes()))
+        if isinstance(node, ast.ImportFrom) and node.module.partition(".")[0] == "raftkafka"
+    }
+    assert len(imports) > 100
+    for statement in sorted(imports):
+        exec(statement, {})

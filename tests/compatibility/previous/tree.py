@@ -28,6 +28,10 @@ CANDIDATES: Final = {
     "runbooks": ("runbooks/test_*.py",),
 }
 """The areas of the manual, with the patterns of the tests that run them, below tests/manual/."""
+MOVED: Final = {
+    "raftkafka.cli.cluster_choice import VARIABLES": "raftkafka.operations.cluster_variables import VARIABLES"
+}
+"""The undocumented names that the old tests/support imports, at their old and their present place."""
 PYTEST_SETTINGS: Final = "previous.toml"
 PLUGIN: Final = "previous_outcomes"
 
@@ -45,12 +49,22 @@ def make_tree(tree: Path) -> dict[str, list[str]]:
     shutil.copy(tree / "pyproject.toml", tree / "tests")
     shutil.copy(Path(__file__).with_name("outcomes.py"), tree / f"{PLUGIN}.py")
     _replace_product(tree)
+    follow_moves(tree)
     # The tests of the pages copy the files that git tracks.
     for arguments in (["init", "--quiet"], ["add", "."]):
         subprocess.run(["git", *arguments], cwd=tree, check=True)
     for name in FETCHED:
         (tree / name).symlink_to(ROOT / name)
     return {area: [str(file.relative_to(tree)) for file in each] for area, each in candidates(tree).items()}
+
+
+def follow_moves(tree: Path) -> None:
+    """Only the scaffolding is edited. The pages and the examples must run as they were released."""
+    for file in (tree / "tests" / "support").rglob("*.py"):
+        text = file.read_text(encoding="utf-8")
+        for old, new in MOVED.items():
+            text = text.replace(old, new)
+        file.write_text(text, encoding="utf-8")
 
 
 def environment_of(tree: Path) -> dict[str, str]:
