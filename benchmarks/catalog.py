@@ -22,7 +22,7 @@ BENCHMARKS: Final = {
     "defaults": Benchmark("defaults.__main__", "writes and reads beside Apache Kafka, both with default settings"),
     "everyday": Benchmark("everyday.__main__", "the requests of ordinary applications beside Apache Kafka"),
     "jobs": Benchmark("jobs.__main__", "slow jobs in a share group beside RabbitMQ"),
-    "tasks": Benchmark("tasks.__main__", "empty tasks beside Celery and Dramatiq on Redis"),
+    "tasks": Benchmark("tasks.__main__", "empty tasks beside Celery and Dramatiq, and a large backlog"),
     "beside": Benchmark("beside.__main__", "this checkout beside another installation"),
     "client_cost": Benchmark("client_cost", "the Python client's processor time beside confluent-kafka's"),
     "stalls": Benchmark("stalls.__main__", "how long each API and background job holds the event loop"),

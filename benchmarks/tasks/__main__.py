@@ -1,19 +1,18 @@
-"""Empty tasks beside Celery and Dramatiq on Redis. The exit code is 1 if a ratio misses its target."""
+"""Empty tasks beside Celery and Dramatiq on Redis, and a large backlog. The exit code is 1 if a target is missed."""
 
 from __future__ import annotations
 
-import os
-import signal
-import subprocess
 import sys
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
+from functools import partial
 from statistics import median
 from typing import Final, NamedTuple
 
 from benchmarks.figures import percentile
 from benchmarks.options import Options
-from benchmarks.tasks.libraries import LIBRARIES, MISSING, PROGRAMS, Library, Variables
+from benchmarks.tasks.backlog import report_backlogs
+from benchmarks.tasks.libraries import LIBRARIES, MISSING, Library
+from benchmarks.tasks.running import output_of, worker_of
 
 THREADS: Final = (1, 8)
 JOBS: Final = 4_000
@@ -37,10 +36,18 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser = Options("tasks", __doc__)
     parser.add_runs(3)
     parser.add_scale()
+    parser.add_only(("peers", "backlog"))
     given = parser.read(arguments)
+    parts = {"peers": partial(report_peers, given.runs), "backlog": report_backlogs}
+    are_met = [parts[each](given.scale) for each in given.only]
+    return 0 if all(are_met) else 1
+
+
+def report_peers(turns: int, scale: float) -> bool:
+    """Returns whether the targets are met."""
     if MISSING is not None:
         sys.exit(f"this benchmark {MISSING}")
-    runs = [[measured(each, given.scale) for each in LIBRARIES] for _ in range(given.runs)]
+    runs = [[measured(each, scale) for each in LIBRARIES] for _ in range(turns)]
     results = [Result(*map(median, zip(*each, strict=True))) for each in zip(*runs, strict=True)]
     print(f"{'':10}{'synced':>7}", *[f"{name:>10}" for name in Result._fields])
     for library, result in zip(LIBRARIES, results, strict=True):
@@ -55,7 +62,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     ]
     for name, ratio, target in ratios:
         print(f"{name}: {ratio:.2f} times the best peer, with a target of {target:g}")
-    return int(any(ratio < target for _, ratio, target in ratios))
+    return all(ratio >= target for _, ratio, target in ratios)
 
 
 def measured(library: Library, scale: float) -> Result:
@@ -64,41 +71,16 @@ def measured(library: Library, scale: float) -> Result:
     backlog, enqueue, worker = jobs + jobs // 10, [], []
     with library.server() as variables:
         for threads in THREADS:
-            enqueue.append(jobs / float(_run(library, variables, "empty", jobs, threads, backlog)))
-            with _worker(library, variables, threads) as mark:
-                first_s, last_s = mark(), mark()
+            enqueue.append(jobs / float(output_of(library.program, variables, "empty", jobs, threads, backlog)))
+            with worker_of(library, variables, threads) as running:
+                first_s, last_s = running.mark(), running.mark()
                 worker.append((backlog - 1) / (last_s - first_s))
                 if threads == THREADS[-1]:
-                    _run(library, variables, "timed", timed + 1)
-                    delays_s = sorted([mark() for _ in range(timed + 1)][1:])  # the first has waited for a connection
+                    output_of(library.program, variables, "timed", timed + 1)
+                    delays_s = sorted(
+                        [running.mark() for _ in range(timed + 1)][1:]
+                    )  # the first has waited for a connection
     return Result(*enqueue, *worker, 1000 * median(delays_s), 1000 * percentile(delays_s, 0.99))
-
-
-def _run(library: Library, variables: Variables, *arguments: object) -> str:
-    command = [sys.executable, library.program, *map(str, arguments)]
-    return subprocess.check_output(command, cwd=PROGRAMS, env=os.environ | variables, text=True)
-
-
-@contextmanager
-def _worker(library: Library, variables: Variables, threads: int) -> Iterator[Callable[[], float]]:
-    """Yields a function that waits for the next mark of the worker's tasks."""
-    command = [sys.executable, *library.worker(threads).split()]
-    output = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
-    with subprocess.Popen(command, cwd=PROGRAMS, env=os.environ | variables, **output) as process:
-        said = []
-
-        def mark() -> float:
-            for line in process.stdout:
-                if line.startswith("mark "):
-                    return float(line.split()[1])
-                said.append(line)
-            raise SystemExit(f"the worker of {library.name} has ended:\n{''.join(said)}")
-
-        try:
-            yield mark
-        finally:
-            process.send_signal(signal.SIGTERM)
-            process.communicate()
 
 
 if __name__ == "__main__":
