@@ -109,6 +109,7 @@ def worker(
     from raftkafka.cli.admin import client_of
     from raftkafka.cli.cluster_choice import as_variables
     from raftkafka.cli.command_config import client_options
+    from raftkafka.cli.commands.worker.default_group import confirm
     from raftkafka.cli.commands.worker.function import load
     from raftkafka.cli.commands.worker.pool import Pool
     from raftkafka.cli.commands.worker.preparation import prepare, prepare_jobs
@@ -170,7 +171,8 @@ def worker(
                 if queues and await prepare_jobs(client, gate, topics):  # the consumer has not started yet
                     consumer._settings = replace(consumer._settings, client_rack=READER_RACK)
             places, in_processes = processes or concurrency, processes is not None
-            yield partial(work, consumer, handler, topics, pool, places, gate, in_processes=in_processes)
+            chore = partial(confirm, client, queues.keys() & topics if group == DEFAULT_GROUP else ())
+            yield partial(work, consumer, handler, topics, pool, places, gate, chore, in_processes=in_processes)
         finally:
             await producer.stop(flush=False)
             await client.stop()

@@ -5,15 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 
-from raftkafka.cli.commands.worker import retry_options
+from raftkafka.cli.commands.worker import default_group, retry_options
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.admin.job_topics import is_refusal
 from raftkafka.client.jobs.calls import DEFAULT_GROUP
 from raftkafka.client.jobs.results import provide_results
 from raftkafka.client.share.group_setup import GroupSetup
-from raftkafka.model.api.configs import AlterableConfig, AlterOperation
 from raftkafka.model.errors import ApiError, ConfigurationError
-from raftkafka.model.queues import GROUPS_CONFIG, QUEUE_PREFIX, groups_of, marks_topic, results_topic
+from raftkafka.model.queues import QUEUE_PREFIX, groups_of, marks_topic, results_topic
 from raftkafka.tasks.application import VARIABLE
 from raftkafka.tasks.gate import Gate
 from raftkafka.tasks.queues import Queue, check_known
@@ -90,14 +89,7 @@ async def _create_or_keep(admin: Admin, queue: Queue, group: str) -> None:
             await queue.keep(own)
             if group != DEFAULT_GROUP and DEFAULT_GROUP in groups_of(own):
                 with suppress(ApiError):  # the topic then keeps all jobs, and the cluster's status names the group
-                    await _release_default_group(admin, queue)
-
-
-async def _release_default_group(admin: Admin, queue: Queue) -> None:
-    """`enqueue` names that group in a new queue. If it has never read there, it would keep all jobs for ever."""
-    offsets = await admin.list_share_group_offsets(DEFAULT_GROUP)
-    if not any(place.topic == queue.name and each.start_offset is not None for place, each in offsets.items()):
-        await queue.alter(AlterableConfig(name=GROUPS_CONFIG, operation=AlterOperation.SUBTRACT, value=DEFAULT_GROUP))
+                    await default_group.release(admin, topic)
 
 
 @contextmanager

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from functools import partial
 
 from raftkafka.cli.commands.worker.pool import Pool
@@ -23,10 +23,11 @@ async def work(
     pool: Pool,
     concurrency: int,
     gate: Gate,
+    chore: Callable[[], Coroutine[object, None, None]],
     *,
     in_processes: bool,
 ) -> None:
-    """`handler` is the user's function, or `run_job` for tasks."""
+    """`handler` is the user's function, or `run_job` for tasks. `chore` runs beside the jobs."""
     are_tasks = handler is run_job
     if not are_tasks:
         handler = pool.run if in_processes else handler
@@ -35,7 +36,7 @@ async def work(
     else:
         handler = partial(run_job, isolate=pool.run, gate=gate)
     queues = filter(None, map(REGISTRY.periodic, topics)) if are_tasks else ()
-    chores = [asyncio.create_task(each) for each in (*map(_tick, queues), gate.keep_sweeping())]
+    chores = [asyncio.create_task(each) for each in (*map(_tick, queues), gate.keep_sweeping(), chore())]
     try:
         await consumer.run(handler, concurrency=concurrency, describe=describe_job if are_tasks else None)
     finally:
