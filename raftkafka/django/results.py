@@ -6,9 +6,11 @@ state is read from the queue like that of any other job.
 
 from __future__ import annotations
 
+import json
 import logging
 import sys
 import time
+from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final
 
@@ -20,7 +22,14 @@ from raftkafka.client.jobs.calls import Call
 from raftkafka.client.jobs.report import Report
 from raftkafka.client.jobs.results import LIFETIME_MS, encoded_error, encoded_result
 from raftkafka.client.jobs.states import JobState
-from raftkafka.django.framework import Task, TaskError, TaskResult, TaskResultDoesNotExist, TaskResultStatus
+from raftkafka.django.framework import (
+    Task,
+    TaskError,
+    TaskResult,
+    TaskResultDoesNotExist,
+    TaskResultStatus,
+    normalize_json,
+)
 from raftkafka.model.errors import ApiError
 from raftkafka.model.queues import QUEUE_PREFIX
 from raftkafka.tasks.storing import store
@@ -41,15 +50,21 @@ def store_value(topic: str, call: Call, value: object) -> None:
     if value is None:
         return
     try:
-        result = encoded_result(call.id, value)
-    except TypeError as error:
-        result = encoded_error(f"TypeError: {error}")
-    try:
-        store(topic, call.id, result, waits=True)
+        store(topic, call.id, _encoded(call.id, value), waits=True)
     except ApiError as error:
         if not is_refusal(error):
             raise
         _log.warning("the result of %s is not stored: %s", call, error)
+
+
+def _encoded(job_id: str, value: object) -> bytes:
+    """Django's own backends also take what they can convert to JSON, such as the SafeString of a rendered template."""
+    try:
+        return encoded_result(job_id, value)
+    except TypeError as error:
+        with suppress(TypeError, ValueError, RecursionError):
+            return encoded_result(job_id, json.loads(json.dumps(normalize_json(value))))
+        return encoded_error(f"TypeError: {error}")
 
 
 def new_result(task: Task, call: Call) -> TaskResult:

@@ -107,6 +107,15 @@ def test_get_result_has_the_value_or_the_error(tasks, work, tmp_path):
     assert raised.typename == "TaskResultDoesNotExist"
 
 
+def test_a_result_is_converted_to_json_as_by_djangos_own_backends(tasks, work):
+    summary, distinct = tasks.summarize.enqueue(["pen", "pen"]), tasks.distinct.enqueue(["pen"])
+    work(2)
+    summary.refresh()
+    distinct.refresh()
+    assert summary.return_value == {"title": "<h1>2 items</h1>", "counts": {"pen": 2}}
+    assert (distinct.status, distinct.errors[0].exception_class) == ("FAILED", TypeError)
+
+
 def test_each_job_of_raftkafkas_own_tasks_gets_a_working_connection(tasks, work):
     stock = import_module("stock.tasks")
     jobs = stock.count.enqueue_many([()] * 10) + stock.acount.enqueue_many([()] * 10)

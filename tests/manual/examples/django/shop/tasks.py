@@ -1,6 +1,8 @@
+from collections import Counter
 from pathlib import Path
 
 from django.tasks import signals, task
+from django.utils.html import format_html
 
 from raftkafka.tasks import RetryLater
 
@@ -13,6 +15,16 @@ def write_receipt(path, *, cents):
 @task
 def total(prices):
     return sum(prices)
+
+
+@task
+def summarize(items):
+    return {"title": format_html("<h1>{} items</h1>", len(items)), "counts": Counter(items)}
+
+
+@task
+def distinct(items):
+    return set(items)
 
 
 @task
