@@ -11,6 +11,7 @@ from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.utils import timezone
 
+from raftkafka.client.handlers import signature_of
 from raftkafka.client.jobs.calls import topic_of
 from raftkafka.django.framework import BaseTaskBackend, Task, TaskResult, task_enqueued
 from raftkafka.django.results import new_result, reported_result
@@ -46,6 +47,7 @@ class Backend(BaseTaskBackend):
     def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         """Returns when the cluster has stored the job. Raises as `raftkafka.tasks.Task.enqueue` does."""
         self.validate_task(task)
+        _check_fit(task, args, kwargs)
         call = new_call(task.module_path, args, dict(kwargs), application_of(project_module(task)))
         due = task.run_after
         if due is not None and timezone.is_naive(due):  # Django allows this without USE_TZ, and means TIME_ZONE
@@ -66,6 +68,15 @@ class Backend(BaseTaskBackend):
 
     def _topics(self) -> list[str]:
         return sorted(map(topic_of, self.queues))
+
+
+def _check_fit(task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
+    """Raises TypeError. A worker would keep such a job for a day, because a newer worker might take its arguments."""
+    context = [None] if task.takes_context else []
+    try:
+        signature_of(task.func).bind(*context, *args, **kwargs)
+    except TypeError as error:
+        raise TypeError(f"the arguments do not fit task {task.module_path}: {error}") from None
 
 
 def project_module(task: Task) -> str:

@@ -136,6 +136,14 @@ def test_a_receiver_that_fails_does_not_repeat_the_job(tasks, cluster, work, tmp
     assert cluster.records("dlq.tasks") == []
 
 
+def test_arguments_that_do_not_fit_are_refused(tasks, cluster):
+    with pytest.raises(TypeError, match=r"do not fit task shop\.tasks\.write_receipt: .* 'cents'"):
+        tasks.write_receipt.enqueue("path")
+    with pytest.raises(TypeError, match="too many positional arguments"):
+        tasks.print_receipt.enqueue("context", "printer")
+    assert cluster.records(TOPIC) == []
+
+
 def test_form_data_is_refused_because_it_would_lose_values(tasks):
     with pytest.raises(TypeError, match="a value of type QueryDict"):
         tasks.discard_receipt.enqueue(QueryDict("item=book&item=pen"))
