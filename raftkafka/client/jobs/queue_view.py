@@ -12,6 +12,7 @@ from raftkafka.client.jobs.calls import DEFAULT_GROUP
 from raftkafka.client.jobs.marks import Marks
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.configs import ResourceType
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.queues import GROUPS_CONFIG, QUEUE_PREFIX, groups_in
 from raftkafka.model.retry_topics import retry_topic
 
@@ -20,11 +21,23 @@ if TYPE_CHECKING:
     from raftkafka.model.api.share_state import DescribedSharePartition
 
 
-async def queue_topics(admin: Admin, only: str | None = None) -> list[str]:
-    """Those that this user may see, or the `only` one, which must exist. Raises ApiError."""
+async def queue_topics(admin: Admin, only: str | None = None, group: str | None = None) -> list[str]:
+    """Those that this user may see, or the `only` one, which must exist. `group` must work on some. Raises ApiError."""
     if only is not None:
-        return [each.name for each in await admin.describe_topics([only])]
-    return [each for each in await admin.list_topics() if each.startswith(QUEUE_PREFIX)]
+        topics = [each.name for each in await admin.describe_topics([only])]
+    else:
+        topics = [each for each in await admin.list_topics() if each.startswith(QUEUE_PREFIX)]
+    return topics if group is None else await _worked_on(admin, group, topics)
+
+
+async def _worked_on(admin: Admin, group: str, topics: list[str]) -> list[str]:
+    """In any other queue, the group has no state, so each job would seem to wait."""
+    configs = await admin.describe_topic_config(GROUPS_CONFIG, topics)
+    read = {place.topic for place in await admin.list_share_group_offsets(group)}
+    if own := [each for each in topics if each in read or group in groups_in(configs.get(each) or "")]:
+        return own
+    where = topics[0] if len(topics) == 1 else "any queue"
+    raise ApiError(ErrorCode.GROUP_ID_NOT_FOUND, f"group {group!r} does not take the jobs of {where}")
 
 
 class QueueView:

@@ -257,3 +257,17 @@ async def test_a_worker_without_rights_on_the_marks_works_and_no_cancellation_is
             finally:
                 (tmp_path / "go").touch()
             await asyncio.to_thread(says, "note x")
+
+
+def test_a_group_that_does_not_work_on_a_queue_is_refused(cluster, shop, tmp_path):
+    """It has no state there, so a finished job would be shown as waiting."""
+    job = shop.note.enqueue("first")
+    assert "waiting" in rk(cluster, "jobs list --group tasks").out
+    with worker(tmp_path, "id_shop", "--group=night") as says:
+        says("note first")
+        reaches(job, JobState.DONE)
+    assert "done" in rk(cluster, f"jobs show {job.id} --group night").out
+    for command in ("list", f"show {job.id}", f"cancel {job.id} --yes", f"retry {job.id}"):
+        refused = rk(cluster, f"jobs {command} --group nihgt")
+        assert refused.code == 1
+        assert "group 'nihgt' does not take the jobs of tasks.default" in refused.err

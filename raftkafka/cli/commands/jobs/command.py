@@ -69,7 +69,7 @@ def list_(
     from raftkafka.client.jobs.states import JobState
 
     async def show(admin: Admin) -> None:
-        views = [await QueueView.open(admin, each, group) for each in await queue_topics(admin, queue)]
+        views = [await QueueView.open(admin, each, group) for each in await queue_topics(admin, queue, group)]
         states = list(map(JobState, state or _STATES))
         found = (job for view in views async for job in list_jobs(view, states, limit))
         if json:
@@ -162,4 +162,4 @@ async def _trail(admin: Admin, job_id: str, topic: str | None, group: str | None
     from raftkafka.client.jobs.finding import require
     from raftkafka.client.jobs.queue_view import queue_topics
 
-    return await require(admin, job_id, await queue_topics(admin, topic), group)
+    return await require(admin, job_id, await queue_topics(admin, topic, group), group)
