@@ -70,7 +70,8 @@ PARTS = with_pytest(
         _feature(
             "shares",
             "share_groups",
-            "share broker/shares broker/handlers/share_*.py client/share tasks django cli/commands/worker",
+            "share broker/shares broker/handlers/share_*.py client/share client/jobs client/admin client/retry_*.py "
+            "tasks django cli/commands/worker cli/commands/jobs cli/commands/group",
             "docs/guides/tasks.md",
         ),
         _feature(
