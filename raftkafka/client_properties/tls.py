@@ -159,8 +159,10 @@ def _check_revocations(properties: ClientProperties, context: ssl.SSLContext, pa
         with bounded_path(path, LISTS) as checked:
             context.load_verify_locations(cafile=checked)
     except OSError as error:
+        # OpenSSL finds nothing in other forms of text, and does not say why.
+        remedy = "; it must be in UTF-8, with LF or CRLF line ends" if isinstance(error, ssl.SSLError) else ""
         raise properties.error(
-            _REVOKED, f"{path} cannot be read as a revocation list in PEM: {error.strerror}"
+            _REVOKED, f"{path} cannot be read as a revocation list in PEM: {error.strerror}{remedy}"
         ) from error
     if not context.cert_store_stats()["crl"]:
         raise properties.error(_REVOKED, f"{path} has no revocation list")

@@ -109,9 +109,12 @@ def _named(properties: ClientProperties) -> Iterator[None]:
 
 def _token_in_file(properties: ClientProperties, url: str) -> str:
     try:
-        return text_of(read_url(url, SECRETS)).strip()
+        token = text_of(read_url(url, SECRETS)).strip()
     except (OSError, ValueError) as error:
         raise properties.error(_URL, f"no token from {url}: {error}") from error
+    if not token:
+        raise properties.error(_URL, f"no token from {url}: the file is empty")
+    return token
 
 
 def _exchange(properties: ClientProperties, jaas: Mapping[str, str], url: str) -> SourceTokens:

@@ -153,7 +153,11 @@ def _tls_context(bases: list[SplitResult], ca_file: Path | None) -> ssl.SSLConte
         with nullcontext() if ca_file is None else bounded_path(ca_file, SETTINGS) as checked:
             return trusting(checked)
     except OSError as error:
-        raise ConfigurationError(f"cannot load the schema registry's CA file {ca_file}: {error.strerror}") from None
+        # OpenSSL finds nothing in other forms of text, and does not say why.
+        remedy = "; it must be PEM in UTF-8, with LF or CRLF line ends" if isinstance(error, ssl.SSLError) else ""
+        raise ConfigurationError(
+            f"cannot load the schema registry's CA file {ca_file}: {error.strerror}{remedy}"
+        ) from None
 
 
 def _check_below_base(target: str) -> None:

@@ -135,6 +135,19 @@ def test_a_revoked_broker_is_not_trusted():
         name_after_handshake(f"{TRUSTING}ssl.crl.location=ca.crl")
 
 
+def test_a_revocation_list_in_utf_16_is_refused_with_the_form_it_needs():
+    Path("wide.crl").write_text("-----BEGIN X509 CRL-----\nQQ==\n-----END X509 CRL-----\n", encoding="utf-16")
+    with pytest.raises(ConfigurationError, match=r"wide\.crl cannot be read .* it must be in UTF-8"):
+        options(f"{TRUSTING}ssl.crl.location=wide.crl")
+
+
+async def test_an_empty_token_file_is_named():
+    (file := Path("token").absolute()).write_text("\n")
+    found = options(f"{TOKENS}sasl.oauthbearer.token.endpoint.url={file.as_uri()}")
+    with pytest.raises(ConfigurationError, match=r"c:3: .*/token: the file is empty"):
+        await found["sasl_oauth_token_provider"]()
+
+
 def test_placeholders_are_resolved_in_every_value(monkeypatch, capsys):
     monkeypatch.setenv("WHO", "ann")
     Path("secrets").write_text("password=blue heron \n")

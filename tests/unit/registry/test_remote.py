@@ -171,6 +171,17 @@ def test_a_missing_authority_file_gets_one_line(tmp_path: Path) -> None:
         http_transport("https://localhost:1", ca_file=tmp_path / "absent.pem")
 
 
+@pytest.mark.parametrize(("encoding", "line_end"), [("utf-16", "\r\n"), ("utf-8", "\r")])
+def test_an_authority_file_that_openssl_cannot_read_is_refused_with_the_form_it_needs(
+    tmp_path: Path, encoding: str, line_end: str
+) -> None:
+    (file := tmp_path / "ca.pem").write_text(
+        certify("authority", authority=True).pem.decode(), encoding=encoding, newline=line_end
+    )
+    with pytest.raises(ConfigurationError, match="it must be PEM in UTF-8, with LF or CRLF line ends"):
+        http_transport("https://localhost:1", ca_file=file)
+
+
 async def test_https_needs_a_trusted_certificate(tmp_path: Path) -> None:
     authority = certify("authority", authority=True)
     own = certify("registry", authority)
