@@ -61,9 +61,7 @@ class _Name:
                 try:
                     threading.Thread(target=self._look_up, args=(lookup,), name="name lookup", daemon=True).start()
                 except RuntimeError as error:
-                    if threading.main_thread().is_alive():
-                        raise socket.gaierror(socket.EAI_AGAIN, str(error)) from error
-                    self._look_up(lookup)  # Python 3.12 starts no thread during the exit, when a producer flushes
+                    raise socket.gaierror(socket.EAI_AGAIN, str(error)) from error
                 self._lookup = lookup
             return self._lookup
 

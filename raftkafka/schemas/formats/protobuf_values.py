@@ -88,7 +88,7 @@ class Filler:
         for name, each in value.items():
             field = self._field(message.DESCRIPTOR, name, path)
             named_type = field.message_type or field.enum_type
-            takes_null = named_type is not None and named_type.full_name in _NULLABLE and not _is_repeated(field)
+            takes_null = named_type is not None and named_type.full_name in _NULLABLE and not field.is_repeated
             if each is None and not takes_null:
                 continue
             other = given.setdefault((field.containing_oneof or field).full_name, name)
@@ -115,7 +115,7 @@ class Filler:
 
     def _set(self, message: Any, field: Any, value: Any, path: str) -> None:
         kind = field.message_type
-        if kind is None and not _is_repeated(field):
+        if kind is None and not field.is_repeated:
             scalar = _scalar(field, value, path)
             if field.is_extension:
                 message.Extensions[field] = scalar
@@ -123,7 +123,7 @@ class Filler:
                 setattr(message, field.name, scalar)
             return
         target = message.Extensions[field] if field.is_extension else getattr(message, field.name)
-        if not _is_repeated(field):
+        if not field.is_repeated:
             self._fill(target, value, path)
         elif kind is not None and kind.GetOptions().map_entry:
             self._fill_map(target, kind, value, path)
@@ -148,11 +148,6 @@ class Filler:
                 target[key] = _scalar(value_field, each, f"{path}.{name}")
             else:
                 self._fill(target[key], each, f"{path}.{name}")
-
-
-def _is_repeated(field: Any) -> bool:
-    """Old releases of the library have only `label`, and new ones only `is_repeated`."""
-    return bool(field.is_repeated if hasattr(field, "is_repeated") else field.label == field.LABEL_REPEATED)
 
 
 def _holder_of(name: str, value: Any) -> str:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import subprocess
+import sys
 import threading
 from concurrent.futures import Future
 
@@ -104,3 +106,16 @@ async def test_a_forked_child_does_not_wait_for_a_lookup_of_its_parent(dns, port
     inherited._lookup = Future()
     monkeypatch.setattr(inherited, "pid", inherited.pid + 1)
     assert await asyncio.wait_for(reached(port), 30) == "127.0.0.1"
+
+
+@pytest.mark.long
+def test_a_name_is_found_during_the_exit_when_producers_flush():
+    program = """
+import asyncio, atexit
+from raftkafka.client.connection import names
+async def look_up():
+    print(*await names._name("localhost").addresses(in_a_hurry=False))
+atexit.register(lambda: asyncio.run(look_up()))
+"""
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
+    assert "127.0.0.1" in done.stdout.split(), done.stderr
