@@ -536,7 +536,8 @@ async def test_a_refused_record_fails_soon_if_its_topic_was_recreated_without_it
         partitions.append(type(partitions[0])(1))
         await producer.send_and_wait("t", b"new", partition=1)
     assert partitions[1].values() == [b"new"]
-    assert [numbers[1:] for (numbers,) in cluster.numbers] == [(0, 0), (0, 1), (1, 0)]
+    # The refused batch may be sent again before the new metadata arrives.
+    assert list(dict.fromkeys(numbers[1:] for (numbers,) in cluster.numbers)) == [(0, 0), (0, 1), (1, 0)]
 
 
 @pytest.mark.long
