@@ -39,3 +39,20 @@ def test_the_application_keeps_its_loop_and_its_trace_function():
         return events
 
     assert in_a_new_thread(lambda: asyncio.run(application())) == ["switch"] * 4
+
+
+def test_a_greenlet_that_waits_within_a_task_lets_the_tasks_of_other_loops_run():
+    async def waits():
+        own = asyncio.current_task()
+        getcurrent().parent.switch()
+        return asyncio.current_task() is own
+
+    def runs_a_task():
+        with own_running_loop():
+            return asyncio.run(waits())
+
+    async def application():
+        own, greenlets = asyncio.current_task(), [greenlet(runs_a_task), greenlet(runs_a_task)]
+        return [(each.switch(), asyncio.current_task() is own) for each in greenlets * 2]
+
+    assert in_a_new_thread(lambda: asyncio.run(application())) == [((), True)] * 2 + [(True, True)] * 2
