@@ -13,9 +13,9 @@ from pathlib import Path
 from types import ModuleType
 
 from tools.checks import ci, nightly, release
-from tools.checks.inputs import DIGESTS, Inputs
+from tools.checks.inputs import Inputs
 from tools.checks.part import ROOT, Part
-from tools.checks.record import Record, source_of
+from tools.checks.record import DIGESTS, Record, source_of
 from tools.checks.runner import Runner
 
 LEVELS = {"ci": ci, "nightly": nightly, "release": release}
@@ -64,8 +64,10 @@ def main(arguments: Sequence[str], root: Path = ROOT) -> int:
     # The release check runs CI's parts as CI does. Only this run's parts count: an earlier pass had other inputs.
     prefix = "" if level is ci else ci.PREFIX
     own = {name.removeprefix(prefix): has_passed for name, has_passed in ended.items() if name.startswith(prefix)}
-    if level is not nightly and inputs.save(own):
-        print(f"Commit {DIGESTS}, so that later runs can leave out the parts whose inputs stay the same.")
+    if level is nightly:  # its seeds differ, so a pass says nothing about CI, but a failure must not stay hidden
+        own = {name: has_passed for name, has_passed in own.items() if not has_passed}
+    if inputs.save(own):
+        print(f"Commit {DIGESTS}, which tells later runs the parts that they can leave out.")
     print(f"parts: {verdicts.count('passed')} passed, {verdicts.count('FAILED')} failed")
     return 0 if set(verdicts) == {"passed"} else 1
 

@@ -11,9 +11,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from tools.checks.part import Part
-from tools.checks.record import files_in
-
-DIGESTS = Path("tools/checks/passed.json")
+from tools.checks.record import DIGESTS, files_in
 
 
 def digest_of(part: Part, root: Path) -> str:

@@ -12,6 +12,8 @@ from pathlib import Path
 
 from tools.checks.runner import Outcome
 
+DIGESTS = Path("tools/checks/passed.json")
+
 
 def _git(root: Path, *arguments: str) -> bytes:
     return subprocess.run(["git", *arguments], cwd=root, check=True, stdout=subprocess.PIPE).stdout
@@ -24,10 +26,11 @@ def files_in(root: Path, *arguments: str) -> list[Path]:
 
 
 def source_of(root: Path) -> str:
-    """The commit, and a digest of the uncommitted changes if there are any."""
+    """The commit, and a digest of the uncommitted changes if there are any. A run itself changes `DIGESTS`."""
+    paths = ("--", f":(exclude){DIGESTS}")
     commit = _git(root, "rev-parse", "HEAD").decode()[:8]
-    changes = _git(root, "diff", "HEAD", "--binary")
-    for path in files_in(root, "--others"):
+    changes = _git(root, "diff", "HEAD", "--binary", *paths)
+    for path in files_in(root, "--others", *paths):
         changes += bytes(path) + path.read_bytes()
     return f"{commit}+{hashlib.sha256(changes).hexdigest()[:6]}" if changes else commit
 

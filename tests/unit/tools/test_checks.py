@@ -150,6 +150,19 @@ def test_ci_leaves_out_a_part_that_the_release_check_has_run_with_the_same_input
     assert "b" in check("ci")[1]
 
 
+def test_a_release_check_does_not_outdate_itself_by_recording_inputs(check, source, monkeypatch):
+    monkeypatch.setattr(release, "PARTS", [replace(part, name=ci.PREFIX + part.name) for part in ci.PARTS])
+    source.write_text("2")
+    assert "b" in check("release")[1]
+    assert check("release") == (0, {})
+
+
+def test_ci_runs_a_part_that_has_failed_at_night(check, source, tmp_path, monkeypatch):
+    monkeypatch.setattr(nightly, "PARTS", [replace(part, name=ci.PREFIX + part.name) for part in ci.PARTS])
+    (tmp_path / "build/break-b").touch()
+    assert [check("nightly")[0], check("ci")[0]] == [1, 1]
+
+
 def test_every_input_exists():
     assert [each for part in ci.PARTS for each in part.inputs.split() if not files_in(ROOT, "--", each)] == []
 
