@@ -18,11 +18,12 @@ ENVIRONMENT = {"RAFTKAFKA_EXAMPLES": "0.1", "RAFTKAFKA_RAFT_SEEDS": "2"}
 _SCENARIOS = "python -m tests.simulation --scenario all"
 _BUILD = (
     "pyproject.toml setup.py MANIFEST.in requirements.lock Makefile tools/conda.lock tools/*.mk deploy/dist.py .ci "
+    ".python-version "
     "tests/support tests/conftest.py tests/integration/conftest.py"
 )
 _NODE_START = "node settings compiled listeners/http"
 _DEPLOYMENT = f"{_NODE_START} operations cli _process_one.py _cgroups.py _cores.py"
-_FORMATS = "storage record metadata node model/features.py"
+_FORMATS = "storage record metadata node model/features.py model/encoding adapters/raft"
 _STORES = "adapters/stores broker/object_store"
 _COORDINATORS = "group transaction broker/groups broker/transactions broker/coordinators"
 _CLIENTS = (
@@ -60,18 +61,28 @@ PARTS = with_pytest(
             "client", "client testing", "client client_properties sockets testing wire/native", "docs/*/testing.md"
         ),
         _feature(
-            "rk", "rk kafka_scripts", "cli kafka_scripts terminal text_formats offline client/admin _input_files.py"
+            "rk",
+            "rk kafka_scripts",
+            "cli kafka_scripts terminal text_formats offline operations client/admin client_properties "
+            "model/text_files.py _input_files.py",
         ),
         _feature("tiering", "tiering", f"{_STORES} storage/tier broker/tiering broker/handlers/tiers.py"),
         _feature(
-            "backup", "backup", f"{_STORES} storage/backup broker/backup broker/handlers/backup.py cli/commands/backup"
+            "backup",
+            "backup",
+            f"{_STORES} storage/backup broker/backup broker/handlers/backup.py cli/commands/backup "
+            "broker/transactions/backup_hold.py",
         ),
-        _feature("links", "links", "broker/links broker/handlers/links.py cli/commands/link capture"),
+        _feature(
+            "links",
+            "links",
+            "broker/links broker/handlers/links.py cli/commands/link capture client/source operations/rollback",
+        ),
         _feature(
             "shares",
             "share_groups",
             "share broker/shares broker/handlers/share_*.py client/share client/jobs client/admin client/retry_*.py "
-            "tasks django cli/commands/worker cli/commands/jobs cli/commands/group",
+            "client/producer tasks django cli/commands/worker cli/commands/jobs cli/commands/group",
             "docs/guides/tasks.md",
         ),
         _feature(
@@ -91,7 +102,7 @@ PARTS = with_pytest(
             "security",
             "security adapters/tls adapters/oauth.py broker/access broker/authorization listeners client/http_*.py "
             "broker/handlers/acls.py broker/handlers/users.py broker/handlers/delegation_tokens.py "
-            "metadata/decide/acls.py metadata/decide/users.py",
+            "metadata/decide/acls.py metadata/decide/users.py client/connection settings/security* compiled",
         ),
         _feature("lifecycle", "lifecycle deploying settings", f"{_DEPLOYMENT} broker/configs", "deploy"),
         _feature("http", "http_api metrics", "console listeners/http adapters/metrics adapters/tracing", "ops"),
