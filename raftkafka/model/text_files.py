@@ -78,7 +78,8 @@ def decode(content: bytes) -> TextFile:
     if wide and found.original_encoding in ("utf-8", "latin-1"):
         raise ValueError(f"is damaged: it begins as {wide} text, but does not continue so")
     mark = content.removesuffix(found.detector.markup)
-    return TextFile(text=found.unicode_markup or "", encoding=found.original_encoding or "utf-8", mark=mark)
+    text = (found.unicode_markup or "").lstrip("\ufeff")  # a program that took the mark for text has saved a second one
+    return TextFile(text=text, encoding=found.original_encoding or "utf-8", mark=mark)
 
 
 def text_of(content: bytes, *, comments: tuple[str, ...] = ()) -> str:

@@ -20,6 +20,11 @@ def test_a_mark_names_the_encoding(encoding: str) -> None:
     assert (file.text, file.mark, file.first_foreign_line()) == (TEXT, "\ufeff".encode(encoding), None)
 
 
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le"])
+def test_a_doubled_mark_is_no_part_of_the_first_line(encoding: str) -> None:
+    assert text_of(f"\ufeff\ufeff{TEXT}".encode(encoding)) == TEXT
+
+
 @pytest.mark.parametrize("content", [b"", b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"])
 def test_an_empty_file_is_empty_without_a_warning(content: bytes, caplog: pytest.LogCaptureFixture) -> None:
     assert (text_of(content), caplog.records) == ("", [])
