@@ -21,6 +21,10 @@ Excuses = Mapping[str, tuple[Kind, str]]
 """A key is a file, a test, or a test with its parameters. Everything that it covers must fail."""
 
 EXCUSES: Final[Excuses] = {
+    "tests/manual/examples/test_projects.py::test_the_project_passes_its_tests[flask]": (
+        Kind.CORRECTED,
+        "the test relies on rk worker replacing the brokers' own back-off, which a test cluster sets to 0",
+    ),
     "tests/manual/runbooks/test_backup_page.py": (
         Kind.CORRECTED,
         "the test expects a restored log to end at its last record, where running consumers missed new records",

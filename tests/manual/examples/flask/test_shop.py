@@ -58,6 +58,7 @@ class Deployment:
         old = self.processes[-3:]
         web = ["gunicorn", "--preload", "--workers=4", "--no-control-socket", self._bind, "shop:app"]
         worker = [*RK, "worker", "shop:send_mail", "--topic=mails", "--group=mailer", "--concurrency=4"]
+        worker.append("--backoff-ms=3000")  # the default in production; a test cluster retries at once
         for command in (web, worker, worker):
             self.processes.append(subprocess.Popen([sys.executable, "-m", *command], **self._options))
         self.end(old)
