@@ -13,6 +13,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
+from ssl import RAND_bytes
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
@@ -62,8 +63,9 @@ _openings: Final[WeakKeyDictionary[BlockingProducer, dict[tuple[object, ...], _O
 
 
 def new_call(task: str, args: Sequence[Any], kwargs: Mapping[str, Any], application: str) -> Call:
+    """`os.urandom` would give the GIL away, which costs each job of a busy process a switch of threads."""
     now_ms = time.time_ns() // 1_000_000
-    return Call(new_id(now_ms, os.urandom(10)), task, args, kwargs, application, now_ms)
+    return Call(new_id(now_ms, RAND_bytes(10)), task, args, kwargs, application, now_ms)
 
 
 class Sending:
