@@ -146,6 +146,11 @@ AT_WORK: Final[dict[Outputs, None]] = {}
 os.register_at_fork(after_in_child=AT_WORK.clear)
 
 
+def send_apart() -> None:
+    """What the current task sends from now on is no output of a consumer or job, which neither waits for it nor fails."""
+    WATCHING.set((Outputs(),))
+
+
 def outputs_here() -> tuple[Outputs, ...]:
     """The outputs to which a record belongs if it is sent now, by the calling code."""
     watching = WATCHING.get()

@@ -27,7 +27,8 @@ from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
-    from raftkafka.client.producer.producer import Producer
+    from raftkafka.client.outputs import send_apart
+from raftkafka.client.producer.producer import Producer
 
 _log = logging.getLogger("raftkafka.tasks")
 
@@ -118,6 +119,7 @@ class Gate:
 
     async def keep_sweeping(self) -> None:
         """Until it is cancelled."""
+        send_apart()
         while True:
             await sleep(self._random.uniform(0, SWEEP_WITHIN_S))
             for queue in self._queues.values():

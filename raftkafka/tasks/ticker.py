@@ -21,6 +21,7 @@ from typing import Any, Final, NamedTuple
 
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.consumer.consumer import Consumer
+from raftkafka.client.outputs import send_apart
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.backoff import Backoff
@@ -77,6 +78,7 @@ class Ticker:
 
     async def run(self) -> None:
         """Until it is cancelled."""
+        send_apart()
         failures = 0
         while True:
             try:

@@ -9,6 +9,7 @@ from itertools import takewhile
 
 import pytest
 
+from raftkafka.client.outputs import Outputs
 from raftkafka.tasks.cron import Cron
 from raftkafka.tasks.registry import Entry
 from raftkafka.tasks.ticker import LEAD_S, Ticker
@@ -57,6 +58,21 @@ async def test_a_later_worker_enqueues_the_ticks_that_passed_and_none_twice(work
     await first.enqueue_due()
     assert await workers.enqueued() == workers.expected()
     assert len(await workers.cluster.records("tasks.default", at_least=10, timeout=PATIENCE_S)) == 10
+
+
+async def test_a_running_job_does_not_depend_on_the_sends_of_its_workers_ticker(workers):
+    """It would wait for them, and be repeated if they fail."""
+    job, ticker = Outputs(), workers.ticker()
+    workers.now += HOUR_S
+    job.begin_work()
+    ticking = asyncio.create_task(ticker.run())
+    try:
+        await workers.cluster.records("tasks.default", at_least=1, timeout=PATIENCE_S)
+        assert not job.has_any
+    finally:
+        job.close()
+        ticking.cancel()
+        await asyncio.wait([ticking])
 
 
 @pytest.mark.parametrize("reads", [1, 2])

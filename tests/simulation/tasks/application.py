@@ -107,7 +107,6 @@ class Application:
 
         def create_producer(producer: Producer, *given: Any, **named: Any) -> None:
             create(producer, *given, **{"random": site.new_random(), "clock": site.calendar, **named})
-            producer._outputs_here = own_outputs
 
         with (
             patch.object(running, "REGISTRY", self.registry),
@@ -120,6 +119,7 @@ class Application:
             patch.object(running, "_random", site.new_random()),
             patch.object(gate, "Random", site.new_random),
             patch.object(Producer, "__init__", create_producer),
+            patch("raftkafka.client.producer.producer.outputs_here", own_outputs),
             patch.object(Outputs, "begin_work", begin_work),
         ):
             yield
