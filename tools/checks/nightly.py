@@ -47,6 +47,7 @@ TESTS = with_pytest(
         Part("judges", tests="conformance", needs="conformance-jars conformance-clients"),
         Part("suites", tests="conformance/kafka_suites", needs="conformance-jars"),
         Part("programs", tests="conformance/programs conformance/links", needs="conformance-jars conformance-programs"),
+        Part("pages", tests="manual/pages", needs="jars-kafka-4.4"),
         Part("runbooks", tests="manual/runbooks", needs="conformance-jars"),
         Part("simulator", tests="simulation", is_patient=True),
     ],

@@ -80,10 +80,15 @@ def packages(tmp_path_factory):
     return directory
 
 
-@pytest.mark.release
+def case_of(page: Path):
+    """The commands for contributors start searches."""
+    level = pytest.mark.nightly if page.parent.name == "internals" else pytest.mark.release
+    return pytest.param(page, id=str(page.relative_to(ROOT)), marks=level)
+
+
 @pytest.mark.timeout(1_800)
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root makes networks")
-@pytest.mark.parametrize("page", RUNNING, ids=lambda page: str(page.relative_to(ROOT)))
+@pytest.mark.parametrize("page", list(map(case_of, RUNNING)))
 def test_its_blocks_run(page, tmp_path, packages):
     here = tmp_path / "raftkafka"
     tracked = subprocess.run(["git", "ls-files", "-z"], cwd=ROOT, capture_output=True, check=True).stdout.decode()
