@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
+from functools import partial
 from heapq import merge
 from math import inf
 from types import SimpleNamespace
@@ -21,17 +23,22 @@ from tests.simulation.mutations import _replaced
 from tests.simulation.tasks.night import AUTUMN, CRONS, MINUTE_S, SPRING
 from tests.simulation.tasks.scenario import SCENARIO
 
+LINGER_S = 0.5
+
 
 def accept_a_job_before_its_copy_is_stored() -> Bug:
-    """`RetryLater` does not wait for the schedule, so a worker that is killed takes the job with it."""
+    """`RetryLater` does not wait for its copy, which lingers. So a worker that is killed takes the job with it."""
 
     def make(original: Any) -> Any:
         async def started_producer(self: LaterRetries) -> Any:
             producer = await original(self)
 
-            async def only_send(*given: Any, **named: Any) -> None:
+            def send(*given: Any, **named: Any) -> None:
                 with suppress(RaftKafkaError):
                     producer.send(*given, **named).add_done_callback(lambda it: it.cancelled() or it.exception())
+
+            async def only_send(*given: Any, **named: Any) -> None:
+                asyncio.get_running_loop().call_later(LINGER_S, partial(send, *given, **named))
 
             return SimpleNamespace(send_and_wait=only_send)
 
