@@ -15,13 +15,22 @@ class Kind(Enum):
     STRICTER = "a guard refuses more"
     INTERNALS = "the test or its scaffolding depends on internals"
     WORDING = "the test depends on the exact words of a message"
+    UNAVAILABLE = "the test pins a library of others that has no build for today's Python"
 
 
 Excuses = Mapping[str, tuple[Kind, str]]
 """A key is a file, a test, or a test with its parameters. Everything that it covers must fail."""
 
+_PROJECT: Final = "tests/manual/examples/test_projects.py::test_the_project_passes_its_tests"
+
 EXCUSES: Final[Excuses] = {
-    "tests/manual/examples/test_projects.py::test_the_project_passes_its_tests[flask]": (
+    f"{_PROJECT}[celery]": (Kind.UNAVAILABLE, "confluent-kafka 2.15.1"),
+    f"{_PROJECT}[quixstreams]": (Kind.UNAVAILABLE, "rocksdict 0.3"),
+    f"{_PROJECT}[django]": (
+        Kind.CORRECTED,
+        "the test expects a retry in the queue itself, where every other group ran the job again",
+    ),
+    f"{_PROJECT}[flask]": (
         Kind.CORRECTED,
         "the test relies on rk worker replacing the brokers' own back-off, which a test cluster sets to 0",
     ),
