@@ -77,7 +77,7 @@ nightly: $(VENV)/.installed-dev $(VENV)/.installed-docs $(VENV)/.installed-brows
 	@bash .ci/prepare release
 	@$(BIN)/python -m tools.checks nightly $(PARTS)
 
-release-check: $(VENV)/.installed-dev $(VENV)/.installed-docs $(VENV)/.installed-browser ## the gates, on every version, with fixed seeds
+release-check: $(VENV)/.installed-dev $(VENV)/.installed-docs $(VENV)/.installed-browser ## the gates, with fixed seeds
 	@bash .ci/prepare release
 	@$(BIN)/python -m tools.checks release $(PARTS)
 

@@ -1,4 +1,5 @@
-"""What `make nightly` runs: the searches with fresh seeds, and the parts that CI leaves out while their inputs stay.
+"""What `make nightly` runs: the searches with fresh seeds, the whole checks beside the programs of others, and the parts
+that CI leaves out while their inputs stay.
 
 An interrupted run repeats its unfinished parts, so split a part that takes much more than 20 minutes.
 """
@@ -6,7 +7,7 @@ An interrupted run repeats its unfinished parts, so split a part that takes much
 from dataclasses import replace
 
 from tools.checks import ci
-from tools.checks.part import Part, with_pytest
+from tools.checks.part import Part, below, with_pytest
 
 LIMIT_S = 8 * 3600
 """A patient part may wait for most of the run."""
@@ -38,6 +39,17 @@ SEEDS = {
 _FRESH = "--first $RAFTKAFKA_SEED"
 _HUNT = "python -m tests.simulation.mutation_table"
 _CHURN = "python -m benchmarks soak --only churn --seed $RAFTKAFKA_SEED"
+_KAFKAS = "jars-kafka-4.4 jars-kafka-2.8 jars-kafka-2.4"
+
+
+def _conformance(name: str, files: str, needs: str) -> Part:
+    return Part(name, tests=below("conformance", files), needs=needs)
+
+
+def _client_tests(name: str, files: str, jars: str = "") -> Part:
+    """All clients are built before any of them runs, because a build replaces their files."""
+    return _conformance(name, files, f"jars-kafka-4.4 {jars} conformance-clients")
+
 
 TESTS = with_pytest(
     [
@@ -46,7 +58,27 @@ TESTS = with_pytest(
         Part("disasters", tests="integration/chaos/test_disaster.py", needs=".tools/stores"),
         Part("judges", tests="conformance", needs="conformance-jars conformance-clients"),
         Part("suites", tests="conformance/kafka_suites", needs="conformance-jars"),
-        Part("programs", tests="conformance/programs conformance/links", needs="conformance-jars conformance-programs"),
+        _client_tests("releases", "test_client_releases.py"),
+        _client_tests("clients", "test_kafka_clients.py test_kcat.py test_registry_clients.py"),
+        _client_tests("groups", "test_consumer_protocol.py"),
+        _client_tests("shares", "test_share_groups.py"),
+        _client_tests("logins", "test_security.py test_logins.py test_plain_frames.py"),
+        _client_tests("exactly-once", "test_transactions.py", "jars-streams-3.9"),
+        _conformance("links", "links", "conformance-jars conformance-programs"),
+        _conformance("programs", "programs", "conformance-jars conformance-programs"),
+        _conformance("tools", "test_scripts*.py test_quickstart.py zookeeper", _KAFKAS),
+        Part("kazoo", commands=("make conformance-kazoo",), needs=".venv/.installed-kazoo"),
+        Part("stores", tests="integration/stores", needs=".tools/stores"),
+        Part("ceph", tests="integration/stores/test_ceph.py"),
+        Part("systemd", commands=("python -m tests.deployment.systemd",)),
+        Part("machines", commands=("python -m tests.deployment.machines --only life",)),
+        Part(
+            "containers",
+            tests="deployment/containers",
+            commands=("python -m tests.deployment.containers.start_time",),
+            needs=".tools/compose",
+        ),
+        Part("chart", tests="deployment/chart", needs=".tools/kubernetes"),
         Part("pages", tests="manual/pages", needs="jars-kafka-4.4"),
         Part("runbooks", tests="manual/runbooks", needs="conformance-jars"),
         Part("simulator", tests="simulation", is_patient=True),

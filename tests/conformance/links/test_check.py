@@ -136,7 +136,7 @@ def test_the_defaults_of_kafka_are_no_obstacle(kafka, source, here, rk):
     assert here.configs("due")["message.timestamp.after.max.ms"].value == str(limit)
 
 
-@pytest.mark.release
+@pytest.mark.nightly
 @only_recent
 def test_a_higher_limit_of_the_brokers_is_named(kafka, rk):
     brokers = "--alter --entity-type brokers --entity-default"

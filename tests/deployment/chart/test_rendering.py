@@ -185,7 +185,7 @@ def test_mistakes_are_refused(values, message):
 
 
 @pytest.mark.skipif(not shutil.which("promtool"), reason="promtool is not installed")
-@pytest.mark.parametrize("cluster", ["main", pytest.param("other", marks=pytest.mark.release)])
+@pytest.mark.parametrize("cluster", ["main", pytest.param("other", marks=pytest.mark.nightly)])
 def test_the_rules_pass_their_own_tests_and_ignore_other_clusters(cluster, tmp_path):
     """The series of those tests belong to the cluster `main`."""
     manifests = rendered({"metrics": {**MONITORED, "cluster": cluster}})

@@ -12,7 +12,7 @@ from tests.integration.stores.logins import WRONG
 from tests.support.stores.ceph import Ceph
 from tests.support.stores.object_stores import isolated
 
-pytestmark = [pytest.mark.release, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(600)]
 
 
 @isolated

@@ -24,7 +24,7 @@ from tests.support.waiting import eventually
 
 
 @isolated
-@pytest.mark.release
+@pytest.mark.nightly
 @pytest.mark.timeout(300)
 async def test_seaweedfs_keeps_the_contract(tmp_path):
     with SeaweedFS(tmp_path) as server:
@@ -86,7 +86,7 @@ async def test_minio_with_object_lock_keeps_the_contract_and_takes_a_tier(tmp_pa
 
 
 @isolated
-@pytest.mark.release
+@pytest.mark.nightly
 @pytest.mark.timeout(600)
 async def test_a_cluster_tiers_saves_and_is_restored_on_minio_with_object_lock(tmp_path):
     with MinIO(tmp_path) as server:

@@ -15,7 +15,7 @@ from tests.support.backups import restore, until_saved
 from tests.support.stores.object_stores import HOST, MinIO, isolated
 from tests.support.stores.tiers import QUICK, TIERED, until_remote
 
-pytestmark = [pytest.mark.release, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(900)]
 
 PARTITIONS = 30
 VALUES = 3

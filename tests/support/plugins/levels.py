@@ -21,9 +21,9 @@ LEVELS: Final = ("core", "long", "release", "nightly")
 FOLDERS: Final = {
     "unit": "core",
     "conformance/histories": "long",
-    "conformance": "release",
-    "deployment/chart": "release",
-    "deployment/containers": "release",
+    "conformance": "nightly",
+    "deployment/chart": "nightly",
+    "deployment/containers": "nightly",
     "integration/console": "release",
     "manual/examples": "release",
     "manual/runbooks": "release",
