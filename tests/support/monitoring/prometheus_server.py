@@ -79,6 +79,9 @@ class Prometheus:
             assert self._process.poll() is None, self.log.read_text()
             try:
                 await asyncio.to_thread(self._get, "/-/ready")
+            except urllib.error.HTTPError as error:
+                error.close()
+                return False
             except OSError:
                 return False
             return True
