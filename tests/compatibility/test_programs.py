@@ -9,7 +9,9 @@ from tests.support.release import PREVIOUS_RELEASE, release
 
 pytestmark = [pytest.mark.release, pytest.mark.timeout(900)]
 
-FILLING = [f"fill_{name}" for name in FILLS]
+NEWER = {"queues"}
+"""These write formats that `PREVIOUS_RELEASE` lacks. Empty the set when that changes."""
+FILLING = [f"fill_{name}" for name in FILLS if name not in NEWER]
 
 
 @pytest.mark.parametrize("module", ["fill", *FILLING, "fill_unreadable", "traffic"])
