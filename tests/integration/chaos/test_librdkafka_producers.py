@@ -138,7 +138,7 @@ def stored(bootstrap):
     "faults",
     [
         pytest.param(12, marks=[pytest.mark.long, pytest.mark.timeout(600)]),
-        pytest.param(200, marks=[pytest.mark.release, pytest.mark.timeout(1_800)]),
+        pytest.param(200, marks=[pytest.mark.nightly, pytest.mark.timeout(1_800)]),
     ],
 )
 async def test_no_record_is_lost_or_stored_twice(new_cluster, tmp_path, faults):
