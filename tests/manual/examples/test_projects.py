@@ -74,8 +74,8 @@ def test_the_project_passes_its_tests(name: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", OLDER)
 def test_the_project_passes_on_its_own_python(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     version = (HERE / name / ".python-version").read_text(encoding="utf-8").strip()
-    interpreter = interpreters.find().get(version) or interpreters.install(version)
-    python = interpreters.create_environment(interpreter, tmp_path / "venv")
+    subprocess.run([interpreters.install(version), "-m", "venv", tmp_path / "venv"], check=True)
+    python = tmp_path / "venv/bin/python"
     with BlockingCluster() as cluster:
         monkeypatch.setenv("RK_BOOTSTRAP_SERVER", cluster.bootstrap)
         check_project(copy_of(name, tmp_path), python, tmp_path)
