@@ -8,13 +8,57 @@ import os
 import runpy
 from pathlib import Path
 
+from Cython.Build import cythonize
 from setuptools import Extension, setup
+from setuptools.command.build_ext import build_ext
 from setuptools.command.build_py import build_py
 
 # Run the file instead of importing it: the package's dependencies are not installed during the build.
 LOADER = runpy.run_path(str(Path(__file__).with_name("raftkafka") / "compiled" / "__init__.py"))
-HEADERS = sorted(str(path) for path in Path("raftkafka").rglob("_*.h"))
+LISTED = runpy.run_path(str(Path(__file__).with_name("raftkafka") / "compiled" / "sources.py"))
+HEADERS = sorted(str(path) for path in Path("raftkafka").rglob("*.h"))
 IS_STRICT = os.environ.get("RAFTKAFKA_STRICT_BUILD") == "1"
+
+# A compiled module must behave like its source. So indexes are checked and count from the end if they are negative,
+# and a C integer raises OverflowError instead of wrapping.
+DIRECTIVES = {
+    "language_level": 3,
+    "annotation_typing": False,  # annotations are for mypy, and the .pxd has the C types
+    "infer_types": True,
+    "boundscheck": True,
+    "wraparound": True,
+    "overflowcheck": True,
+    "auto_pickle": False,
+    "show_performance_hints": False,
+}
+
+
+class BuildCompiled(build_ext):
+    """Translates the sources to C, and compiles that. Both steps skip what has not changed."""
+
+    def finalize_options(self) -> None:
+        super().finalize_options()
+        self.parallel = os.cpu_count()
+
+    def run(self) -> None:
+        if self.inplace:
+            # pip offers a new folder each time.
+            self.build_lib, self.build_temp = "build/compiled/modules", "build/compiled/objects"
+        translated = cythonize(
+            self.extensions,
+            build_dir="build/compiled/c",
+            compiler_directives=DIRECTIVES,
+            shared_utility_qualified_name=LISTED["RUNTIME"],
+            nthreads=os.cpu_count(),
+        )
+        by_name = {each.name: each for each in translated}
+        for each in self.extensions:
+            each.sources, each.depends = by_name[each.name].sources, by_name[each.name].depends
+        super().run()
+
+
+def extension(name: str, suffix: str) -> Extension:
+    return Extension(name, [name.replace(".", "/") + suffix], include_dirs=["."], optional=not IS_STRICT)
 
 
 class BuildWithRules(build_py):
@@ -36,19 +80,24 @@ class BuildWithRules(build_py):
             self.copy_file(str(path), str(copy))
 
 
-setup(
-    cmdclass={"build_py": BuildWithRules},
-    options={"build_ext": {"parallel": os.cpu_count()}},
-    ext_modules=[
-        # Without a compiler, the package uses the Python implementations.
-        Extension(
-            f"raftkafka.compiled.{name}",
-            sources=[f"raftkafka/compiled/{name.replace('.', '/')}.c"],
-            depends=HEADERS,
-            optional=not IS_STRICT,
-            extra_compile_args=["-Wall", "-Wextra", "-Werror"] if IS_STRICT else [],
-        )
-        for name in LOADER["modules"]()
-        if LOADER["suits_interpreter"]()
-    ],
-)
+# Cython's worker processes import this file.
+if __name__ == "__main__":
+    setup(
+        cmdclass={"build_py": BuildWithRules, "build_ext": BuildCompiled},
+        ext_modules=[
+            extension(LISTED["RUNTIME"], ".c"),
+            *[extension(name, ".py") for name in LISTED["SOURCES"]],
+        ]
+        + [
+            # Without a compiler, the package uses the Python implementations.
+            Extension(
+                f"raftkafka.compiled.{name}",
+                sources=[f"raftkafka/compiled/{name.replace('.', '/')}.c"],
+                depends=HEADERS,
+                optional=not IS_STRICT,
+                extra_compile_args=["-Wall", "-Wextra", "-Werror"] if IS_STRICT else [],
+            )
+            for name in LOADER["modules"]()
+            if LOADER["suits_interpreter"]()
+        ],
+    )

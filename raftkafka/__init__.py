@@ -4,4 +4,8 @@ from raftkafka import _process_one
 
 _process_one.protect()
 
+from raftkafka.compiled import loader  # noqa: E402 - a signal must not wait for any import
+
+loader.choose()
+
 __version__ = "0.7.0"

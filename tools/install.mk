@@ -21,7 +21,8 @@ install_set = $(call pins,$(1),requirements.lock) | \
 	PIP_CONSTRAINT=requirements.lock PIP_BUILD_CONSTRAINT=requirements.lock $(PIP_INSTALL) --requirement /dev/stdin
 
 ADDITIONS := $(addprefix $(VENV)/.installed-,test dev browser coverage docs kazoo wheels)
-PACKAGE_C := $(shell find raftkafka -name '*.[ch]')
+DECLARATIONS := $(shell find raftkafka -name '*.pxd')
+COMPILED := $(DECLARATIONS) $(wildcard $(DECLARATIONS:.pxd=.py)) $(shell find raftkafka -name '*.[ch]')
 
 ifeq ($(RAFTKAFKA_INSTALL),no)
 $(VENV)/.installed $(VENV)/.installed-lock $(ADDITIONS): ;
@@ -31,11 +32,11 @@ $(VENV)/.installed-runtime: requirements.lock | $(BIN)/pip
 	@$(FETCH_AHEAD) $(call install_set,build|runtime) && wait
 	@touch $@
 
-# Remove the modules first. Otherwise an old one would stand in for a module that no longer builds.
-$(VENV)/.installed: pyproject.toml setup.py raftkafka/__init__.py $(PACKAGE_C) | $(VENV)/.installed-runtime
+# Remove the modules first. Otherwise an old one would hide its source. build/compiled keeps those that are up to date.
+$(VENV)/.installed: pyproject.toml setup.py raftkafka/__init__.py raftkafka/compiled/sources.py $(COMPILED) | $(VENV)/.installed-runtime
 	@echo "building raftkafka"
 	@suffix=$$($(BIN)/python -c 'import sysconfig; print(sysconfig.get_config_var("EXT_SUFFIX"))'); \
-		find raftkafka -name "_*$$suffix" -delete
+		find raftkafka -name "*$$suffix" -delete
 	@$(PIP_INSTALL) --no-build-isolation --editable .
 	@touch $@
 

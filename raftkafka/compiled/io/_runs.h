@@ -12,7 +12,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "../records/_crc32c.h"
+#include "../crc32c.h"
 
 #ifndef RUN_PIECE_BYTES             /* fuzzing uses small pieces */
 #define RUN_PIECE_BYTES (256 << 10) /* a piece is still in the processor's cache when its checksum is computed */

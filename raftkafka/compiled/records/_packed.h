@@ -7,7 +7,7 @@
 #ifndef RAFTKAFKA_PACKED_H
 #define RAFTKAFKA_PACKED_H
 
-#include "_crc32c.h"
+#include "../crc32c.h"
 #include "_scan.h"
 
 enum { CODEC_SNAPPY = 2, CODEC_LZ4 = 3, CODEC_MASK = 7 };

@@ -8,7 +8,7 @@
 #define getauxval(type) (getauxval(type) & ~HWCAP_CRC32)
 #endif
 
-#include "compiled/records/_crc32c.h"
+#include "compiled/crc32c.h"
 
 int main(int count, char **arguments)
 {
@@ -18,7 +18,6 @@ int main(int count, char **arguments)
 
     if (file == NULL || fread(bytes, sizeof bytes, 1, file) != 1)
         return 1;
-    crc32c_prepare();
     while (scanf("%zu %zu %zu", &start, &cut, &end) == 3)
         printf("%u %u\n", crc32c_extend(0, bytes + start, end - start),
                crc32c_extend(crc32c_extend(0, bytes + start, cut - start), bytes + cut, end - cut));

@@ -1,8 +1,8 @@
 /*
  * CRC32C (Castagnoli), the checksum of a record batch. Plain C: callers need not hold the GIL.
  *
- * Call crc32c_prepare() once when the module starts. crc32c_extend(0, bytes, size) is the checksum of the bytes, and
- * crc32c_extend(crc, more, size) continues a checksum. Define CRC32C_PORTABLE to use only the tables.
+ * crc32c_extend(0, bytes, size) is the checksum of the bytes, and crc32c_extend(crc, more, size) continues a checksum.
+ * Define CRC32C_PORTABLE to use only the tables.
  */
 
 #ifndef RAFTKAFKA_CRC32C_H
@@ -115,7 +115,8 @@ static inline uint32_t crc32c_by_instructions(uint32_t state, const uint8_t *at,
 
 #endif
 
-static inline void crc32c_prepare(void)
+/* Runs when the module is loaded. */
+__attribute__((constructor)) static void crc32c_prepare(void)
 {
     int byte, step;
 
@@ -136,6 +137,7 @@ static inline void crc32c_prepare(void)
         static const uint8_t zero_word[8];
         crc32c_shifts[step] = crc32c_by_tables(crc32c_shifts[step - 1], zero_word, sizeof zero_word);
     }
+    __builtin_cpu_init();
     crc32c_has_instructions = __builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul");
 #elif defined(CRC32C_ARM) && defined(__ARM_FEATURE_CRC32)
     crc32c_has_instructions = 1;
