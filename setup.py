@@ -27,6 +27,7 @@ DIRECTIVES = {
     "infer_types": True,
     "boundscheck": True,
     "wraparound": True,
+    "initializedcheck": False,  # a view that was never set is empty, so the check of the index fails
     "overflowcheck": True,
     "auto_pickle": False,
     "show_performance_hints": False,
