@@ -53,6 +53,8 @@ FROM_DEPLOY: Final = (
     "sysusers.conf",
     "tmpfiles.conf",
 )
+GENERATED: Final = "raftkafka/compiled/generated.zip"
+_WITHOUT_BUILT: Final = shutil.ignore_patterns("__pycache__", "*.so", "*.py[cod]", Path(GENERATED).name)
 EPOCH: Final = 1577836800
 """The timestamp of all files: the start of 2020, which every zip tool accepts."""
 
@@ -96,7 +98,7 @@ def _copy_sources(source: Path) -> None:
     for name in SOURCES:
         origin = ROOT / name
         if origin.is_dir():
-            shutil.copytree(origin, source / name, ignore=shutil.ignore_patterns("__pycache__", "*.so", "*.py[cod]"))
+            shutil.copytree(origin, source / name, ignore=_WITHOUT_BUILT)
         else:
             shutil.copy(origin, source / name)
 
@@ -109,7 +111,7 @@ def make_wheels(source: Path, wheels: Path, *options: str, extras: str = "") -> 
     linker = {"LDSHARED": f"{os.environ.get('CC', 'cc')} -shared -pthread"} if sys.platform == "linux" else {}
     built = subprocess.run(
         [*pip, "wheel", "--use-pep517", *options, "--wheel-dir", str(wheels), f"{source}{extras}"],
-        # Omit debug information, which contains the build directory.
+        # Omit debug information, which contains the build directory, and this machine's other flags.
         env={**linker, **os.environ, **LOCKED, "SOURCE_DATE_EPOCH": str(EPOCH), "CFLAGS": "-O2 -g0"},
         check=False,
     )
@@ -124,21 +126,19 @@ def version_of(wheels: Path) -> str:
         names = wheel.namelist()
     if missing := sorted(_files() - set(names)):
         raise DistError(f"the wheel lacks {missing[0]}" + (f" and {len(missing) - 1} more" if missing[1:] else ""))
-    for source in sorted(ROOT.glob("raftkafka/compiled/*/*.c")):
-        prefix = source.relative_to(ROOT).as_posix().removesuffix("c")
-        if not any(name.startswith(prefix) and name.endswith(".so") for name in names):
-            raise DistError(f"{prefix}c was not compiled: it needs CPython 3.15 with its headers, and a C compiler")
+    if GENERATED not in names:  # setup.py adds it together with all modules
+        raise DistError("the modules were not compiled: that needs CPython 3.15 with its headers, and a C compiler")
     return ours.name.split("-")[1]
 
 
 def _files() -> set[str]:
-    """The files of the package apart from compiled modules: sources, stubs, the console's pages, and what `rk deploy` needs."""
+    """The files of the package apart from compiled modules: sources, the console's pages, and what `rk deploy` needs."""
     found = [path for path in (ROOT / "raftkafka").rglob("*") if path.is_file() and "__pycache__" not in path.parts]
     rules = {f"raftkafka/operations/deploy/rules/{path.name}" for path in ROOT.glob("ops/prometheus/rules/*.yml")}
     kit = {f"raftkafka/operations/deploy/kit/{name}" for name in (*FROM_DEPLOY, "agent.py", "bundle/__main__.py")}
     runbooks = {f"raftkafka/console/runbook_copies/{path.name}" for path in ROOT.glob("ops/runbooks/*.md")}
     sources = {path.relative_to(ROOT).as_posix() for path in found if path.suffix not in {".so", ".pyc"}}
-    return rules | kit | runbooks | sources
+    return (rules | kit | runbooks | sources) - {GENERATED}
 
 
 def tag() -> str:

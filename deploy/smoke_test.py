@@ -7,18 +7,14 @@ import sys
 from pathlib import Path
 
 import raftkafka
-from raftkafka import compiled
+from raftkafka.compiled.loader import obstacle
 from raftkafka.console.static_files import StaticFiles
 from raftkafka.testing import BlockingCluster
 
 
 def main() -> None:
     assert Path(raftkafka.__file__).is_relative_to(sys.prefix), f"{raftkafka.__file__} is not the installed package"
-    assert compiled.modules(), "the stubs of the compiled modules are missing"
-    for name in compiled.modules():
-        obstacle = compiled.obstacle(name)
-        # A Python that hides its OpenSSL is not the wheel's fault.
-        assert obstacle is None or "OpenSSL 3" in obstacle, f"{name}: {obstacle}"
+    assert obstacle() is None, obstacle()
     StaticFiles()
     lines = b"".join([b"record %d\n" % number for number in range(1_000)])
     with BlockingCluster(processes=True, topics={"smoke": 1}) as cluster:

@@ -30,6 +30,12 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed an object")
 
 
+def pytest_report_header() -> str:
+    from raftkafka.compiled import loader, status
+
+    return f"raftkafka runs {status.summary(loader.obstacle())}"
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_collection():
     """Modules and test items live until the end, so scanning them again and again would free nothing."""

@@ -22,7 +22,7 @@ install_set = $(call pins,$(1),requirements.lock) | \
 
 ADDITIONS := $(addprefix $(VENV)/.installed-,test dev browser coverage docs kazoo wheels)
 DECLARATIONS := $(shell find raftkafka -name '*.pxd')
-COMPILED := $(DECLARATIONS) $(wildcard $(DECLARATIONS:.pxd=.py)) $(shell find raftkafka -name '*.[ch]')
+COMPILED := $(DECLARATIONS) $(wildcard $(DECLARATIONS:.pxd=.py)) $(shell find raftkafka -name '*.h')
 
 ifeq ($(RAFTKAFKA_INSTALL),no)
 $(VENV)/.installed $(VENV)/.installed-lock $(ADDITIONS): ;
@@ -32,11 +32,10 @@ $(VENV)/.installed-runtime: requirements.lock | $(BIN)/pip
 	@$(FETCH_AHEAD) $(call install_set,build|runtime) && wait
 	@touch $@
 
-# Remove the modules first. Otherwise an old one would hide its source. build/compiled keeps those that are up to date.
-$(VENV)/.installed: pyproject.toml setup.py raftkafka/__init__.py raftkafka/compiled/sources.py $(COMPILED) | $(VENV)/.installed-runtime
+# setup.py compiles only what has changed. The lock has Cython's version.
+BUILD_INPUTS := pyproject.toml requirements.lock setup.py raftkafka/__init__.py raftkafka/compiled/sources.py
+$(VENV)/.installed: $(BUILD_INPUTS) $(COMPILED) | $(VENV)/.installed-runtime
 	@echo "building raftkafka"
-	@suffix=$$($(BIN)/python -c 'import sysconfig; print(sysconfig.get_config_var("EXT_SUFFIX"))'); \
-		find raftkafka -name "*$$suffix" -delete
 	@$(PIP_INSTALL) --no-build-isolation --editable .
 	@touch $@
 

@@ -29,11 +29,11 @@ lint-python: $(VENV)/.installed-dev $(VENV)/.installed-docs
 lint-c: .tools/lint $(patsubst %.c,build/lint/%.s,$(filter %.c,$(C_FILES)))
 	@$(call linter,clang-format) --dry-run --Werror $(C_FILES)
 
+# The package's only C is the checksum, which a program of the tests includes.
 # Some warnings come from the optimizer, so a syntax check is not enough.
-PYTHON_HEADERS = $$($(BIN)/python -c 'import sysconfig; print(sysconfig.get_path("include"))')
-build/lint/%.s: %.c $(filter %.h,$(C_FILES)) tools/lint.mk | $(BIN)/pip
+build/lint/%.s: %.c $(filter %.h,$(C_FILES)) tools/lint.mk
 	@mkdir -p $(@D)
-	@$(CC) -std=gnu23 -S -O2 -Wall -Wextra -Werror -Iraftkafka -I"$(PYTHON_HEADERS)" -o $@ $<
+	@$(CC) -std=gnu23 -S -O2 -Wall -Wextra -Werror -Iraftkafka -o $@ $<
 
 lint-js: .tools/lint
 	@$(call linter,biome) lint --error-on-warnings raftkafka/console/static

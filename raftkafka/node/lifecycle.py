@@ -22,7 +22,8 @@ from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.problems import OF_NODE, ProblemKey, Problems, Symptom
 from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
-from raftkafka.compiled.status import status as compiled_status
+from raftkafka.compiled.loader import obstacle
+from raftkafka.compiled.status import summary
 from raftkafka.metadata.image import Image
 from raftkafka.model.errors import InvariantViolationError, RaftKafkaError, StorageError
 from raftkafka.model.features import SUPPORTED, FeatureRange
@@ -209,9 +210,8 @@ class Node:
         parts.registration.start(advertised(self.settings, [server.port for server in parts.servers]))
         parts.housekeeping.start()
         parts.loop_delay.start()
-        code = compiled_status()
-        level = logging.WARNING if code.deserves_warning(uses_tls=bool(self.settings.tls)) else logging.INFO
-        _log.log(level, "node %d runs raftkafka %s %s", self.settings.node_id, __version__, str(code))
+        level = logging.WARNING if obstacle() else logging.INFO
+        _log.log(level, "node %d runs raftkafka %s %s", self.settings.node_id, __version__, summary(obstacle()))
         for listener, server in zip(self.settings.listeners, parts.servers, strict=True):
             _log.info("node %d listens on %s:%d", self.settings.node_id, listener.host or "*", server.port)
         if parts.http is not None:

@@ -1,25 +1,23 @@
-"""The C modules are optional, so a failed build or import would only make their tests skip. These tests fail instead."""
+"""The list of the compiled modules, and what is said about them. tests/unit/tools/test_build.py tests the build."""
 
-import ctypes
 import os
-import runpy
 import shutil
-import ssl
-import subprocess
 import sys
 import sysconfig
 from importlib import import_module
+from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 
 import pytest
-import setuptools
 
 import raftkafka
-from raftkafka import compiled
-from raftkafka.compiled import status
+from raftkafka.cli.commands.cluster.compiled_code import compiled_code_document, show_compiled_code
+from raftkafka.compiled import loader, sources
+from raftkafka.model.api.compiled_code import CompiledCode, MissingModules
 
 PACKAGE = Path(raftkafka.__file__).parent
 CAN_COMPILE = shutil.which("cc") is not None and Path(sysconfig.get_path("include"), "Python.h").exists()
+IS_SWITCHED_OFF = os.environ.get("RAFTKAFKA_COMPILED") == "0"
 
 UNSUITABLE = {
     "3.16": lambda patch: patch.setattr(sys, "version_info", (3, 16, 0, "final", 0)),
@@ -27,94 +25,45 @@ UNSUITABLE = {
     "PyPy": lambda patch: patch.setattr(sys.implementation, "name", "pypy"),
 }
 
-IMPORT_ALL_USERS = """
-import importlib, sys
-for name in sys.argv[1:]:
-    importlib.import_module(name)
-print(*[name.split(".", 2)[2] for name in sys.modules if name.startswith("raftkafka.compiled.") and "._" in name])
-"""
+
+def test_the_list_names_exactly_the_modules_with_a_pxd_file():
+    declared = [path for path in PACKAGE.rglob("*.pxd") if path.parent != PACKAGE / "compiled"]
+    names = [".".join(path.relative_to(PACKAGE.parent).with_suffix("").parts) for path in declared]
+    assert sorted(sources.SOURCES) == sorted(names)
 
 
-def exposes_openssl_3():
-    library = ctypes.CDLL(getattr(import_module("_ssl"), "__file__", None))
-    return ssl.OPENSSL_VERSION.startswith("OpenSSL 3.") and hasattr(library, "OpenSSL_version")
+def test_every_pxd_file_has_a_source():
+    assert [path for path in PACKAGE.rglob("*.pxd") if not path.with_suffix(".py").exists()] == []
 
 
-def built(monkeypatch):
-    found = []
-    monkeypatch.setattr(setuptools, "setup", lambda ext_modules, **_: found.extend(each.name for each in ext_modules))
-    runpy.run_path(str(PACKAGE.with_name("setup.py")))
-    return {name.removeprefix("raftkafka.compiled.") for name in found}
+@pytest.mark.skipif(not CAN_COMPILE or not sources.suits_interpreter(), reason="needs a C compiler, and CPython 3.15")
+def test_the_modules_run_wherever_they_can_be_built():
+    """A failed build only makes everything slower, so no other test would notice it."""
+    assert IS_SWITCHED_OFF or loader.obstacle() is None
 
 
-def test_every_c_file_is_a_module_with_a_stub():
-    expected = {PACKAGE / "compiled" / f"{name.replace('.', '/')}.c" for name in compiled.modules("linux")}
-    assert set(PACKAGE.rglob("*.c")) == expected
-
-
-@pytest.mark.skipif(not CAN_COMPILE, reason="needs a C compiler and Python's headers")
-@pytest.mark.parametrize("name", compiled.modules())
-def test_a_module_loads_wherever_it_can_be_built(name):
-    is_expected = compiled.suits_interpreter() and (name != "io._tls" or exposes_openssl_3())
-    assert compiled.load(name) is is_expected, compiled.obstacle(name)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("switch", ["0", "1"])
-def test_the_package_uses_every_module_unless_the_switch_is_off(switch):
-    users = [each for each in PACKAGE.rglob("*.py") if "from raftkafka.compiled." in each.read_text()]
-    names = [".".join(each.relative_to(PACKAGE.parent).with_suffix("").parts) for each in users]
-    command = [sys.executable, "-c", IMPORT_ALL_USERS, *names]
-    loaded = subprocess.check_output(command, env=os.environ | {"RAFTKAFKA_COMPILED": switch}, text=True).split()
-    assert set(loaded) == {name for name in compiled.modules() if switch == "1" and compiled.load(name)}
-
-
-@pytest.mark.long
-def test_a_supported_version_builds_the_modules_of_its_platform(monkeypatch):
-    monkeypatch.setattr(sys, "version_info", (3, 15, 0, "final", 0))
-    monkeypatch.setattr(sys, "abiflags", "")
-    monkeypatch.setattr(sys, "platform", "linux")
-    assert built(monkeypatch) == {f"{each.parent.name}.{each.stem}" for each in PACKAGE.rglob("*.c")}
-    monkeypatch.setattr(sys, "platform", "darwin")
-    assert built(monkeypatch) & {"records._codec", "io._syncs", "io._tls"} == {"records._codec"}
+def test_all_modules_run_compiled_or_none():
+    suffixes = {"".join(Path(import_module(name).__file__).suffixes) for name in sources.SOURCES}
+    assert suffixes == {".py" if loader.obstacle() else EXTENSION_SUFFIXES[0]}
 
 
 @pytest.mark.parametrize("why", UNSUITABLE)
-def test_other_interpreters_build_none_and_load_none(monkeypatch, why):
-    names = compiled.modules()
+def test_other_interpreters_run_the_sources(monkeypatch, why):
     with monkeypatch.context() as patch:
         UNSUITABLE[why](patch)
-        assert built(patch) == set()
-        assert not any(map(compiled.load, names))
-        assert "install CPython" in compiled.obstacle(names[0])
-
-
-@pytest.mark.long
-@pytest.mark.skipif(not compiled.suits_interpreter(), reason="this interpreter loads no module")
-def test_a_damaged_module_is_reported_and_one_in_a_former_place_is_ignored(tmp_path):
-    copy = shutil.copytree(PACKAGE, tmp_path / "raftkafka", ignore=shutil.ignore_patterns("static"))
-    for name in ("compiled/records/_sift", "record/_codec", "wire/kafka/_produce", "model/_frozen", "adapters/_tls"):
-        (copy / (name + sysconfig.get_config_var("EXT_SUFFIX"))).write_text("no library")
-    program = "import raftkafka.node.assembly; from raftkafka.compiled.status import status; print(status())"
-    said = subprocess.check_output([sys.executable, "-c", program], cwd=tmp_path, text=True)
-    assert "records._sift" in said
-    assert said.count("reinstall raftkafka on this machine") == 1
+        assert "install CPython" in loader.defect()
 
 
 @pytest.mark.parametrize(
-    ("platform", "absent", "uses_tls", "warns"),
+    ("loaded", "state", "text"),
     [
-        ("linux", "io._tls", True, True),
-        ("linux", "io._tls", False, False),
-        ("linux", "io._syncs", False, True),
-        ("darwin", "io._syncs", True, False),
-        ("darwin", "records._codec", False, True),
+        ((), "none", "without compiled code, and needs much more processor time: a reason"),
+        (("records._codec",), "partial", "without some compiled code, and is slower there: io._tls: a reason"),
     ],
+    ids=["any release", "release 0.6.0"],
 )
-def test_every_gap_is_named_but_only_one_that_matters_is_a_warning(monkeypatch, platform, absent, uses_tls, warns):
-    monkeypatch.setattr(status, "modules", lambda given=platform: compiled.modules(given))
-    monkeypatch.setattr(status, "obstacle", {absent: "a reason"}.get)
-    found = status.status.__wrapped__()
-    assert absent in str(found)
-    assert ("need Linux" in str(found)) is (platform == "darwin")
-    assert found.deserves_warning(uses_tls=uses_tls) is warns
+def test_the_status_says_that_a_node_is_slow_and_why(capsys, loaded, state, text):
+    code = CompiledCode(node_id=2, loaded=loaded, missing=(MissingModules(modules=("io._tls",), reason="a reason"),))
+    show_compiled_code({1: CompiledCode(node_id=1, loaded=("a",), missing=()), 2: code, 3: None})
+    assert capsys.readouterr().out == f"slow: Node 2 runs {text}\n"
+    assert compiled_code_document(2, code)["state"] == state

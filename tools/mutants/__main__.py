@@ -23,8 +23,14 @@ from tools.mutants.record import Record, Verdict
 from tools.mutants.recording import record_reaches
 from tools.mutants.source import Mutant, digest
 
-ENVIRONMENT = {"PYTHONHASHSEED": "1", "RAFTKAFKA_SEED": "1", "RAFTKAFKA_EXAMPLES": "0.1", "RAFTKAFKA_RAFT_SEEDS": "2"}
-"""That of CI."""
+ENVIRONMENT = {
+    "PYTHONHASHSEED": "1",
+    "RAFTKAFKA_SEED": "1",
+    "RAFTKAFKA_EXAMPLES": "0.1",
+    "RAFTKAFKA_RAFT_SEEDS": "2",
+    "RAFTKAFKA_COMPILED": "0",
+}
+"""That of CI, but with the sources of the compiled modules: only these can be changed."""
 LEVELS = "core,long"
 OUTCOMES = ("caught", "survived", "undecided", "unreached")
 

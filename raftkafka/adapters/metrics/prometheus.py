@@ -17,7 +17,8 @@ from raftkafka.adapters.metrics import table
 from raftkafka.adapters.metrics.exposition import family, histograms, states, value
 from raftkafka.adapters.metrics.histogram import Histogram
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.compiled.status import status as compiled_status
+from raftkafka.compiled.loader import obstacle
+from raftkafka.compiled.status import MODULES
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper.errors import ZkErrorCode
@@ -170,8 +171,8 @@ class PrometheusProbe:
     def _families(self) -> Iterator[str]:
         yield generate_latest(self.registry).decode()
         yield family(table.BUILD_INFO, [((__version__,), 1)])
-        missing = compiled_status().missing or {"none": ()}
-        yield family(table.COMPILED_MISSING, [((reason,), len(names)) for reason, names in missing.items()])
+        reason = obstacle()
+        yield family(table.COMPILED_MISSING, [((reason,), len(MODULES)) if reason else (("none",), 0)])
         yield from self._events()
         if self._read is not None:
             yield from states(self._read())

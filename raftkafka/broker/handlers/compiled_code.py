@@ -7,7 +7,8 @@ from typing import Final
 from raftkafka.broker.inquiry import ask_nodes
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
-from raftkafka.compiled.status import status
+from raftkafka.compiled.loader import obstacle
+from raftkafka.compiled.status import MODULES
 from raftkafka.model.api.compiled_code import (
     CompiledCode,
     DescribeCompiledCode,
@@ -23,9 +24,9 @@ WAIT_S: Final = 3.0
 
 class CompiledCodeHandler:
     def __init__(self, *, node_id: NodeId, store: MetadataStore, peers: Peers) -> None:
-        loaded, missing = status()
-        gaps = [MissingModules(modules=names, reason=reason) for reason, names in missing.items()]
-        self._own = CompiledCode(node_id=node_id, loaded=loaded, missing=tuple(gaps))
+        reason = obstacle()
+        missing = () if reason is None else (MissingModules(modules=MODULES, reason=reason),)
+        self._own = CompiledCode(node_id=node_id, loaded=() if missing else MODULES, missing=missing)
         self._store = store
         self._peers = peers
 

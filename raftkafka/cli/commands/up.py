@@ -15,7 +15,8 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from raftkafka.cli.conflicts import was_typed
-from raftkafka.compiled.status import status as compiled_status
+from raftkafka.compiled.loader import obstacle
+from raftkafka.compiled.status import summary
 from raftkafka.operations.cluster_variables import VARIABLES
 from raftkafka.terminal.output import line, say
 
@@ -230,8 +231,8 @@ def _supervise(supervisor: Supervisor, status: StatusLine) -> None:
 
 
 def _print_addresses(places: Sequence[NodePlace], login: tuple[str, str] | None) -> None:
-    if (code := compiled_status()).deserves_warning(uses_tls=False):  # the nodes run this same installation
-        say(f"each node runs {code}")
+    if reason := obstacle():  # the nodes run this same installation
+        say(f"each node runs {summary(reason)}")
     for place in places:
         line(f"node {place.node_id} is ready: {place.address}, metrics {place.metrics_url}, log {place.log}")
     if places[0].registry is not None:

@@ -66,7 +66,7 @@ def missing() -> str | None:
 
 @cache
 def built_image() -> Image:
-    """The image of this checkout. The first build takes minutes, and one after a change to Python files takes seconds."""
+    """The image of this checkout. The first build takes minutes, and one after a change to uncompiled modules takes seconds."""
     CACHE.mkdir(parents=True, exist_ok=True)
     directory = CACHE / f"built-{_digest()}"
     if not (directory / "config.json").exists():
@@ -92,7 +92,7 @@ def _digest() -> str:
     digest = hashlib.sha256(os.environ.get("RAFTKAFKA_BASE_IMAGE", "").encode())
     for source in (ROOT / each for each in _SOURCES):
         for path in sorted(source.rglob("*")) if source.is_dir() else [source]:
-            if path.is_file() and path.suffix not in {".so", ".pyc"}:
+            if path.is_file() and path.suffix not in {".so", ".pyc", ".zip"}:
                 digest.update(bytes(path.relative_to(ROOT)) + hashlib.sha256(path.read_bytes()).digest())
     return digest.hexdigest()[:16]
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from raftkafka.compiled.sources import RUNTIME, SOURCES, STAMP
 from tests.deployment.containers.clients import consume, produce
 from tests.deployment.containers.engine import PATIENCE_S
-from tests.support.paths import ROOT
 from tests.support.waiting import wait_until
 
 QUICK_GROUPS = {"KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS": "0"}
@@ -42,7 +42,7 @@ def test_it_has_every_compiled_module_and_all_byte_code_but_no_compiler(engine):
     root = engine.image.root
     [package] = root.glob("opt/raftkafka/lib/python*/site-packages/raftkafka")
     compiled = {each.name.partition(".")[0] for each in package.rglob("*.so")}
-    assert compiled == {each.stem for each in (ROOT / "raftkafka").rglob("*.c")}
+    assert compiled == {name.rpartition(".")[2] for name in (RUNTIME, STAMP, *SOURCES)}
     assert len(list(package.rglob("*.pyc"))) == len(list(package.rglob("*.py")))
     assert not [each for each in ("cc", "gcc", "ld") if os.path.lexists(root / "usr/bin" / each)]
 

@@ -119,8 +119,8 @@ class Life(Story):
     def growth(self) -> None:
         add, remove = self._manual["Add or remove a host"]
         fourth, processes = self._site.provide(4), self._admin.processes()
-        self._admin.run("rm venv/lib/*/site-packages/raftkafka/compiled/records/*.so")  # as for another kind of host
-        assert "compiling records." in self._admin.run(add)
+        self._admin.run("rm venv/lib/*/site-packages/raftkafka/record/*.so")  # as for another kind of host
+        assert "compiling " in self._admin.run(add)
         assert {each["state"] for each in self._admin.status()["compiled_code"]} == {"complete"}
         assert self._admin.processes() == {**processes, 4: self._admin.processes()[4]}
         until_none(lambda: not list(fourth.path("/var/lib/raftkafka/node-4").glob("sales-*")), "it gets partitions")

@@ -1,6 +1,6 @@
 """`make test-floors`: runs the tests with the lowest version that pyproject.toml allows of each dependency of users.
 
-Indirect dependencies and the tools of the tests keep their locked versions where those fit.
+The lowest Cython compiles the modules. Indirect dependencies and the tools of the tests keep their locked versions where those fit.
 """
 
 from __future__ import annotations
@@ -103,6 +103,7 @@ def floors(project: Project, names: Iterable[str]) -> dict[str, Version]:
 def _run(environment: Environment) -> None:
     project = read_project()
     lowest, sets = floors(project, environment.lowest), requirement_sets(project)
+    lowest["cython"] = floors(project, ["build"])["cython"]
     tools = sorted(set(sets["test"]).difference(*[sets[name] for name in environment.without]))
     with tempfile.TemporaryDirectory(prefix="raftkafka-floors-") as directory:
         scratch = Path(directory)
@@ -112,7 +113,7 @@ def _run(environment: Environment) -> None:
         pins = _resolve(python, scratch, lowest, tools)
         pip = [python, "-m", "pip", "--disable-pip-version-check", "--quiet", "install", "--no-deps", "--no-compile"]
         step("installing the floors", *pip, "--use-pep517", "--requirement", pins)
-        step("building raftkafka", *pip, "--no-build-isolation", "--editable", source)
+        step("building raftkafka", *pip, "--no-build-isolation", "--editable", source, RAFTKAFKA_STRICT_BUILD="1")
         _check_installed(python, lowest)
         path = os.pathsep.join([str(python.parent), *os.get_exec_path()])
         for level, tests in environment.tests.items():

@@ -6,6 +6,6 @@ from raftkafka.record.build import encode_records
 from raftkafka.record.iterate import decode_records
 
 
-def test_tuples_created_in_c_hash_like_ordinary_tuples():
+def test_tuples_created_in_compiled_code_hash_like_ordinary_tuples():
     [record] = decode_records(bytes(encode_records([(b"key", b"value", 1, (("name", b"content"),))])))
     assert hash(record) == hash((*record,))

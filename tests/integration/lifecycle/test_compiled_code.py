@@ -7,15 +7,16 @@ from urllib.request import urlopen
 
 import pytest
 
-from raftkafka import compiled
+from raftkafka.compiled.loader import obstacle
+from raftkafka.compiled.status import MODULES
 from raftkafka.operations.local.layout import HOST
 from tests.support.rk import rk_output
 from tests.support.waiting import eventually
 
-pytestmark = pytest.mark.timeout(240)
+pytestmark = [pytest.mark.timeout(240), pytest.mark.skipif(obstacle() is not None, reason="needs the compiled modules")]
 
 SWITCHED_OFF = "import os; os.environ['RAFTKAFKA_COMPILED'] = '0'"
-ONE_NOT_BUILT = "import sys; sys.modules['raftkafka.compiled.records._sift'] = None"
+NOT_BUILT = "import sys; sys.modules['raftkafka.compiled._stamp'] = None"
 
 
 async def start(cluster, directory, preludes):
@@ -44,15 +45,14 @@ def metric(cluster, node_id):
 async def test_every_node_reports_what_it_lacks_and_the_remedy(new_cluster, tmp_path):
     cluster = new_cluster(3)
     cluster.configure(3, {"process.roles": "controller"})
-    await start(cluster, tmp_path, {2: ONE_NOT_BUILT, 3: SWITCHED_OFF})
+    await start(cluster, tmp_path, {2: NOT_BUILT, 3: SWITCHED_OFF})
     address = cluster.place(1).address
-    [], [partly], [wholly] = [each["missing"] for each in await states_become(address, "complete", "partial", "none")]
-    assert partly["modules"] == ["records._sift"]
-    assert "install a C compiler" in partly["reason"]
-    assert wholly == {"modules": compiled.modules(), "reason": "RAFTKAFKA_COMPILED is 0; unset it"}
+    [], [unbuilt], [off] = [each["missing"] for each in await states_become(address, "complete", "none", "none")]
+    assert "install a C compiler" in unbuilt["reason"]
+    assert off == {"modules": list(MODULES), "reason": "RAFTKAFKA_COMPILED is 0; unset it"}
     assert "INFO" in await cluster.logged(1, "with compiled code")
     assert await asyncio.to_thread(metric, cluster, 1) == {"none": 0}
-    for node_id, gap in ((2, partly), (3, wholly)):
+    for node_id, gap in ((2, unbuilt), (3, off)):
         assert "WARN" in await cluster.logged(node_id, gap["reason"])
         assert await asyncio.to_thread(metric, cluster, node_id) == {gap["reason"]: len(gap["modules"])}
 
@@ -60,7 +60,7 @@ async def test_every_node_reports_what_it_lacks_and_the_remedy(new_cluster, tmp_
         lines = re.findall(
             r"^slow: Node (\d) runs without .*: (.*)$", await rk_output("cluster status", address), re.MULTILINE
         )
-        return lines == [("2", partly["reason"]), ("3", wholly["reason"])]
+        return lines == [("2", unbuilt["reason"]), ("3", off["reason"])]
 
     await eventually(shown, "the status names both nodes")
 

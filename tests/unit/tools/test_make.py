@@ -14,13 +14,20 @@ from tools.lock import ROOT
 
 pytestmark = pytest.mark.long
 
-BUILD_INPUTS = ("pyproject.toml", "setup.py", "raftkafka/__init__.py", "raftkafka/_a.c", "raftkafka/a/b/c/deep.h")
+BUILD_INPUTS = (
+    "pyproject.toml",
+    "setup.py",
+    "raftkafka/__init__.py",
+    "raftkafka/compiled/sources.py",
+    "raftkafka/a/b.py",
+    "raftkafka/a/b.pxd",
+    "raftkafka/a/b/c/deep.h",
+)
 RECORDING_PYTHON = """#!/bin/sh
 case "$*" in
   *download*) cat >/dev/null ;;
   *--editable*) echo raftkafka >>installed ;;
   *--requirement*) sed 's/==.*//' >>installed ;;
-  *EXT_SUFFIX*) echo .ours.so ;;
 esac
 """
 
@@ -53,7 +60,7 @@ def installs(checkout, *arguments, **variables):
 def test_the_tests_need_no_linter_and_no_browser(checkout):
     packages = installs(checkout, "test")
     assert packages.count("raftkafka") == 1
-    assert {"setuptools", "uvloop", "pytest"} <= set(packages)
+    assert {"cython", "setuptools", "uvloop", "pytest"} <= set(packages)
     assert not {"mypy", "ruff", "playwright", "uv"} & set(packages)
     assert installs(checkout, "test") == []
 
@@ -67,17 +74,14 @@ def test_a_later_set_does_not_build_again(checkout, name, package):
 
 
 @pytest.mark.parametrize("name", BUILD_INPUTS)
-def test_a_changed_input_builds_again_without_the_old_modules(checkout, name):
+def test_a_changed_input_builds_again(checkout, name):
     installs(checkout, "test")
-    for module in ("_a.ours.so", "_a.other-python.so"):
-        (checkout / "raftkafka" / module).touch()
     assert installs(checkout, "test", f"--what-if={name}") == ["raftkafka"]
-    assert [each.name for each in checkout.rglob("*.so")] == ["_a.other-python.so"]
 
 
 def test_a_changed_lock_is_installed(checkout):
     installs(checkout, "test")
-    assert {"uvloop", "pytest"} <= set(installs(checkout, "test", "--what-if=requirements.lock"))
+    assert {"uvloop", "pytest", "raftkafka"} <= set(installs(checkout, "test", "--what-if=requirements.lock"))
 
 
 def test_a_borrowed_environment_is_left_alone(checkout):
@@ -95,8 +99,8 @@ def test_a_missing_linter_fails_and_is_named(checkout):
 
 
 def test_a_warning_of_the_compiler_fails_the_lint(checkout):
-    (checkout / "raftkafka/_a.c").write_text("int one(int unused) { return 1; }\n")
-    done = make(checkout, "build/lint/raftkafka/_a.s")
+    (checkout / "tests/a.c").write_text("int one(int unused) { return 1; }\n")
+    done = make(checkout, "build/lint/tests/a.s")
     assert done.returncode != 0
     assert "unused-parameter" in done.stderr
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from raftkafka.compiled.status import Status
+from raftkafka.compiled.status import summary
 from raftkafka.terminal.output import line
 
 if TYPE_CHECKING:
@@ -18,10 +18,17 @@ def show_compiled_code(nodes: Mapping[NodeId, CompiledCode | None]) -> None:
     by_text: dict[str, list[str]] = {}
     for node_id, code in nodes.items():
         if code is not None and code.missing:
-            text = str(Status(code.loaded, {each.reason: each.modules for each in code.missing}))
-            by_text.setdefault(text, []).append(str(node_id))
+            by_text.setdefault(_gap(code), []).append(str(node_id))
     for text, ids in by_text.items():
         line(f"slow: {'Each of the nodes' if ids[1:] else 'Node'} {', '.join(ids)} runs {text}")
+
+
+def _gap(code: CompiledCode) -> str:
+    if not code.loaded:
+        return summary("; ".join([each.reason for each in code.missing]))
+    # Only a node of release 0.6.0 can lack some of its modules.
+    gaps = [f"{', '.join(each.modules)}: {each.reason}" for each in code.missing]
+    return f"without some compiled code, and is slower there: {'; '.join(gaps)}"
 
 
 def compiled_code_document(node_id: NodeId, code: CompiledCode | None) -> dict[str, object]:

@@ -6,6 +6,7 @@ import json
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
+from raftkafka.compiled import loader
 from raftkafka.model.frozen import frozen
 from raftkafka.operations.deploy.cluster import Node
 from raftkafka.operations.deploy.directory import Update
@@ -101,7 +102,9 @@ def check_tools(work: Work, program: Program) -> None:
         return
     if "venv" in probed and not program.has_pip:
         missing.append(f"its Python cannot make virtual environments: {probed['venv']}")
-    if "compiler" in probed and not program.is_compiled_for(probed["suffix"], probed["libc"]):
+    if not program.has_generated_c:
+        missing.append(f"it needs compiled code, so give --archive, or repair the code of this rk: {loader.defect()}")
+    elif "compiler" in probed and not program.is_compiled_for(probed["suffix"], probed["libc"]):
         missing.append(f"this rk has no compiled code for its system, so it needs a compiler: {probed['compiler']}")
     if missing:
         raise HostError(f"{work.host.name}: {'; '.join(missing)}")

@@ -21,7 +21,8 @@ from typing import Final
 
 import raftkafka
 from raftkafka._input_files import BULK, read_bounded
-from raftkafka.compiled import modules
+from raftkafka.compiled import loader
+from raftkafka.compiled.sources import GENERATED, RUNTIME, SOURCES, STAMP
 from raftkafka.console import runbooks
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.operations.deploy import packaged
@@ -47,7 +48,7 @@ class Program:
         self.version = self._info.removeprefix("raftkafka-").removesuffix(".dist-info")
         sources = hashlib.sha256()
         for name in sorted(files):
-            if name.startswith("raftkafka/") and not name.endswith(".so"):
+            if name.startswith("raftkafka/") and not _is_built(name):
                 sources.update(name.encode() + hashlib.sha256(files[name]).digest())
         self._base = f"{self.version}-{sources.hexdigest()[:8]}"
         self.build = "+".join([self._base, *self._extras])
@@ -59,11 +60,16 @@ class Program:
 
     def is_compiled_for(self, suffix: str, libc: str) -> bool:
         """`suffix` is the ending of the host's compiled modules, and `libc` is like `glibc 2.36`."""
-        names = [f"raftkafka/compiled/{name.replace('.', '/')}{suffix}" for name in modules("linux")]
+        names = [name.replace(".", "/") + suffix for name in (RUNTIME, STAMP, *SOURCES)]
         if not all(name in self._files for name in names):
             return False
         needed = [(int(major), int(minor)) for name in names for major, minor in _GLIBC.findall(self._files[name])]
         return max(needed, default=()) <= tuple(map(int, re.findall(r"\d+", libc)[:2]))
+
+    @property
+    def has_generated_c(self) -> bool:
+        """Whether a host of another kind can compile the modules."""
+        return GENERATED in self._files
 
     @property
     def has_pip(self) -> bool:
@@ -92,6 +98,8 @@ def this_program(needed: Collection[str]) -> Program:
     root = Path(raftkafka.__file__).parent
     paths = [path for path in root.rglob("*") if path.is_file() and "__pycache__" not in path.parts]
     files = {path.relative_to(root.parent).as_posix(): path.read_bytes() for path in paths}
+    if loader.changed_file():  # what was built belongs to other sources
+        files = {name: content for name, content in files.items() if not _is_built(name)}
     files |= {f"{_DEPLOY}/rules/{name}": content for name, content in packaged.rules().items()}
     files |= {f"{_DEPLOY}/kit/{name}": content for name, content in packaged.kit().items()}
     files |= {f"{runbooks.IN_PACKAGE}/{name}": content for name, content in runbooks.runbooks().items()}
@@ -113,6 +121,10 @@ def archived_program(path: Path, needed: Collection[str]) -> Program:
     except (tarfile.TarError, zipfile.BadZipFile, EOFError, ValueError) as error:
         raise ConfigurationError(f"{path} is no archive of make dist, or is damaged") from error
     return Program(files, {*needed, "registry"}, lambda: wheels)
+
+
+def _is_built(name: str) -> bool:
+    return name.endswith(".so") or name == GENERATED
 
 
 def _installed(name: str) -> metadata.Distribution | None:

@@ -10,14 +10,12 @@ import mmap
 import os
 import re
 import resource
-import runpy
 import select
 import selectors
 import signal
 import socket
 import sys
 import time
-from pathlib import Path
 
 MISSING = {
     os: r"fdatasync|posix_fadvise|POSIX_FADV_.*|posix_fallocate|RWF_.*|eventfd.*|EFD_.*|memfd_create|MFD_.*|timerfd_.*"
@@ -79,6 +77,4 @@ ctypes.CDLL = Library
 fcntl.F_FULLFSYNC, fcntl.fcntl = F_FULLFSYNC, control
 resource.getrlimit, resource.setrlimit = getrlimit, setrlimit
 setrlimit(resource.RLIMIT_NOFILE, (FILES_SOFT, None))
-modules = runpy.run_path(str(Path(__file__).parents[4] / "raftkafka" / "compiled" / "__init__.py"))["modules"]
-sys.modules.update({f"raftkafka.compiled.{name}": None for name in {*modules("linux")} - {*modules("darwin")}})
 sys.addaudithook(hide_proc)

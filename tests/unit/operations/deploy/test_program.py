@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
+from types import SimpleNamespace
+
 import pytest
 
-from raftkafka.compiled import modules
+from raftkafka.compiled import loader, sources
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.operations.deploy.remote.program import Program, archived_program
+from raftkafka.operations.deploy.remote.plan import HostError, check_tools
+from raftkafka.operations.deploy.remote.program import Program, archived_program, this_program
 
 SUFFIX = ".cpython-312-x86_64-linux-gnu.so"
 SOURCES = {"raftkafka/__init__.py": b"", "raftkafka-1.2.dist-info/METADATA": b""}
-COMPILED = {
-    f"raftkafka/compiled/{name.replace('.', '/')}{SUFFIX}": b"GLIBC_2.4 GLIBC_2.34" for name in modules("linux")
-}
+MODULES = (sources.RUNTIME, sources.STAMP, *sources.SOURCES)
+COMPILED = {name.replace(".", "/") + SUFFIX: b"GLIBC_2.4 GLIBC_2.34" for name in MODULES} | {sources.GENERATED: b""}
 
 
 def test_only_the_sources_and_the_extras_name_a_build():
@@ -33,6 +36,27 @@ def test_only_the_sources_and_the_extras_name_a_build():
 )
 def test_compiled_modules_need_the_same_python_and_a_recent_c_library(suffix, libc, fits):
     assert Program(SOURCES | COMPILED, [], dict).is_compiled_for(suffix, libc) == fits
+
+
+@pytest.mark.parametrize(
+    ("files", "probed", "refusal"),
+    [
+        (COMPILED, {"suffix": SUFFIX, "compiler": "apt install gcc"}, None),
+        (COMPILED, {"suffix": ".other.so"}, None),
+        (COMPILED, {"suffix": ".other.so", "compiler": "apt install gcc"}, "needs a compiler: apt install gcc"),
+        ({}, {"suffix": SUFFIX}, "needs compiled code, so give --archive"),
+    ],
+)
+def test_no_host_gets_a_program_that_would_run_uncompiled(files, probed, refusal):
+    host = SimpleNamespace(name="host", probed={"libc": "glibc 2.36", **probed}, facts=SimpleNamespace(builds=[]))
+    with pytest.raises(HostError, match=refusal) if refusal else nullcontext():
+        check_tools(SimpleNamespace(host=host, build="new"), Program(SOURCES | files, [], dict))
+
+
+@pytest.mark.long
+def test_the_code_of_other_sources_is_not_shipped(monkeypatch):
+    monkeypatch.setattr(loader, "changed_file", lambda: "a.py")
+    assert not this_program([]).has_generated_c
 
 
 def test_a_wrong_archive_is_named(tmp_path):
