@@ -36,14 +36,12 @@ sim-raft: $(VENV)/.installed-test ## Raft alone in a simulator
 	@RAFTKAFKA_RAFT_SEEDS=$(or $(SEEDS),100) RAFTKAFKA_RAFT_FIRST_SEED=$(or $(FIRST),0) $(BIN)/python -m pytest -q -n auto tests/simulation/raft/test_faults.py
 
 # FRAMES=n of Kafka's protocol and of ZooKeeper's, SEED=n.
-fuzz: $(VENV)/.installed-test ## mutated frames, batches and logs
+fuzz: $(VENV)/.installed-test ## mutated frames
 	@$(BIN)/python -m tests.fuzz.kafka --frames $(or $(FRAMES),1000000) --seed $(or $(SEED),1)
-	@$(BIN)/python -m tests.fuzz.records --sections 200000 --seed $(or $(SEED),1)
-	@$(BIN)/python -m tests.fuzz.sifting --logs 50000 --seed $(or $(SEED),1)
 	@$(BIN)/python -m tests.fuzz.zookeeper --frames $(or $(FRAMES),1000000) --seed $(or $(SEED),1)
 
-# It needs clang. SECONDS=n of processor time, SEED=n.
-fuzz-compiled: $(VENV)/.installed-test ## the C code under libFuzzer and sanitizers
+# It needs gcc. SECONDS=n of processor time, SEED=n.
+fuzz-compiled: $(VENV)/.installed-test ## compiled code under sanitizers, beside its sources
 	@$(BIN)/python -m tests.fuzz.compiled --seconds $(or $(SECONDS),120) --seed $(or $(SEED),1)
 
 # SECONDS_OF_FAULTS=n each, ROUNDS=n for each kind. Some kinds need root.

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import contextlib
+from functools import partial
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 
-from tests.simulation import mutation_table, scenarios
-from tests.simulation.detection import Hunt, Hunts
+from raftkafka.compiled.loader import obstacle
+from tests.simulation import detection, mutation_table, scenarios
+from tests.simulation.detection import Hunt, Hunts, apply_all_bugs
 from tests.simulation.mutations import HUNTS
+from tests.simulation.uncompiled import needs_sources, on_sources
 
 QUICK = {
     "skip_the_fsync": 9,
@@ -34,12 +38,31 @@ def test_there_are_at_least_twenty() -> None:
 
 
 @pytest.mark.core
-@pytest.mark.parametrize("scenario", scenarios.HUNTS)
-def test_every_bug_still_fits_the_code(scenario: str) -> None:
+def test_every_bug_still_fits_the_code() -> None:
     """A bug replaces code by its name, and the search for all bugs runs only in `make nightly`."""
-    for hunt in scenarios.HUNTS[scenario].by_name.values():
-        with hunt.bug():
-            pass
+    on_sources(apply_all_bugs)
+
+
+@pytest.mark.parametrize(
+    ("name", "is_compiled"),
+    [
+        ("raftkafka.record.outline.Outline", True),
+        ("raftkafka.record.outline.Outline.advance", True),
+        ("raftkafka.record.outline._TIME_MAX", True),
+        ("raftkafka.compiled.checksum.crc32c", True),
+        ("raftkafka.metadata.apply.apply", False),
+    ],
+)
+def test_only_a_bug_in_compiled_code_needs_the_sources(name: str, is_compiled: bool) -> None:
+    assert needs_sources(partial(patch, name, None)) == (is_compiled and obstacle() is None)
+
+
+@pytest.mark.timeout(1_200)
+def test_a_bug_in_compiled_code_is_searched_on_the_sources(monkeypatch) -> None:
+    monkeypatch.setattr(detection, "needs_sources", lambda _: True)
+    monkeypatch.setattr(Hunts, "_search", None)
+    assert HUNTS.detect("lead_for_ever", seeds_max=SEEDS_MAX, faults_s=12.0).seeds is not None
+    assert "RAFTKAFKA_COMPILED is 0" in on_sources(obstacle)
 
 
 @pytest.mark.parametrize(

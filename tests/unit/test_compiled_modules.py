@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import subprocess
 import sys
 import sysconfig
 from importlib import import_module
@@ -45,6 +46,11 @@ def test_the_modules_run_wherever_they_can_be_built():
 def test_all_modules_run_compiled_or_none():
     suffixes = {"".join(Path(import_module(name).__file__).suffixes) for name in sources.SOURCES}
     assert suffixes == {".py" if loader.obstacle() else EXTENSION_SUFFIXES[0]}
+
+
+def test_the_sources_run_without_cython():
+    program = f"import sys; sys.modules['cython'] = None; import {', '.join(sources.SOURCES)}"
+    subprocess.run([sys.executable, "-c", program], env=os.environ | {"RAFTKAFKA_COMPILED": "0"}, check=True)
 
 
 @pytest.mark.parametrize("why", UNSUITABLE)

@@ -6,7 +6,7 @@ tests of one feature on real nodes cost several times as much, so their inputs a
 Long parts come first, so that the short ones fill the end of a run.
 """
 
-from tools.checks.part import Part, below, with_pytest
+from tools.checks.part import ROOT, Part, below, with_pytest
 
 SEED = 1
 PREFIX = "ci-"
@@ -14,6 +14,8 @@ PREFIX = "ci-"
 LIMIT_S = 70 * 60
 """It ends a part that hangs. A patient part gets little processor time until the others are done."""
 ENVIRONMENT = {"RAFTKAFKA_EXAMPLES": "0.1", "RAFTKAFKA_RAFT_SEEDS": "2"}
+UNCOMPILED = ("RAFTKAFKA_COMPILED=0 make test", "RAFTKAFKA_COMPILED=0 make demo")
+"""The other runs have these commands. CI runs only some of the tests uncompiled."""
 
 _SCENARIOS = "python -m tests.simulation --scenario all"
 _BUILD = (
@@ -26,6 +28,12 @@ _DEPLOYMENT = f"{_NODE_START} operations cli _process_one.py _cgroups.py _cores.
 _FORMATS = "storage record metadata node model/features.py model/encoding adapters/raft"
 _STORES = "adapters/stores broker/object_store"
 _COORDINATORS = "group transaction broker/groups broker/transactions broker/coordinators"
+_AROUND_COMPILED = below(
+    "tests/unit",
+    "test_compiled_modules.py record replica storage listeners adapters broker/partitions broker/fetch client/producer",
+)
+"""The tests of the compiled modules and their callers."""
+_COMPILED = " ".join(str(path.relative_to(ROOT).with_suffix(".p*")) for path in sorted(ROOT.glob("raftkafka/**/*.pxd")))
 _CLIENTS = (
     "client_releases",
     "client_stories",
@@ -102,7 +110,7 @@ PARTS = with_pytest(
             "security",
             "security adapters/tls adapters/oauth.py broker/access broker/authorization listeners client/http_*.py "
             "broker/handlers/acls.py broker/handlers/users.py broker/handlers/delegation_tokens.py "
-            "metadata/decide/acls.py metadata/decide/users.py client/connection settings/security* compiled",
+            "metadata/decide/acls.py metadata/decide/users.py client/connection settings/security* sockets",
         ),
         _feature("lifecycle", "lifecycle deploying settings", f"{_DEPLOYMENT} broker/configs", "deploy"),
         _feature("http", "http_api metrics", "console listeners/http adapters/metrics adapters/tracing", "ops"),
@@ -198,12 +206,7 @@ PARTS = with_pytest(
         Part("simulator-1", tests="simulation/test_[a-l]*.py", is_patient=True),
         Part("simulator-2", tests="simulation", is_patient=True),
         Part("seeds", commands=(f"{_SCENARIOS} --first 2 --seeds 1",), is_patient=True),
-        Part(
-            "both-appends",
-            commands=(f"{_SCENARIOS} --first 2 --seeds 1 --both-appends",),  # in this seed, the journals wrap
-            inputs=_inputs("compiled replica storage/append storage/journal", "tests/simulation"),
-            is_patient=True,
-        ),
+        Part("uncompiled", commands=(f"RAFTKAFKA_COMPILED=0 python -m pytest --level core {_AROUND_COMPILED}",)),
         Part(
             "replays",
             tests="simulation/test_replays.py",
@@ -229,11 +232,10 @@ PARTS = with_pytest(
             tests="fuzz",
             commands=(
                 "python -m tests.fuzz.kafka --frames 20000",
-                "python -m tests.fuzz.records --sections 10000",
-                "python -m tests.fuzz.sifting --logs 2000",
+                "python -m tests.fuzz.compiled --inputs 5000",
                 "python -m tests.fuzz.zookeeper --frames 20000",
             ),
-            inputs=_inputs("compiled record wire model listeners"),
+            inputs=_inputs("compiled record wire model listeners", _COMPILED),
         ),
     ],
     "--level long --durations 10 -p tools.checks.early_reports",

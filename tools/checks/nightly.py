@@ -94,6 +94,7 @@ PARTS = [
             "python -m pytest --level core,long,release tests/unit tests/integration/http_api tests/integration/client/endings",
         ),
     ),
+    Part("uncompiled", commands=ci.UNCOMPILED),
     Part("rights-1", commands=(f"python -m tests.integration.rights {_FRESH} --count 20",)),
     Part("rights-2", commands=("python -m tests.integration.rights --first $((RAFTKAFKA_SEED + 20)) --count 20",)),
     Part(
@@ -124,16 +125,11 @@ PARTS = [
     Part("soak-sanitized", commands=(f"python -m tests.fuzz.sanitized {_CHURN} --minutes 10 --no-memory",)),
     Part("idle-connections", commands=("python -m benchmarks soak --only idle idle-tls",)),
     Part("fuzz", commands=("make fuzz SEED=$RAFTKAFKA_SEED",)),
-    Part("fuzz-compiled", commands=("make fuzz-compiled SECONDS=120 SEED=$RAFTKAFKA_SEED",)),
+    Part("fuzz-compiled", commands=("make fuzz-compiled SECONDS=600 SEED=$RAFTKAFKA_SEED",)),
     Part("sim-raft", commands=("make sim-raft SEEDS=200 FIRST=$RAFTKAFKA_SEED",)),
     Part(
         "enumeration",
         commands=("python -m tests.simulation.enumeration --jobs 2 --seed $RAFTKAFKA_SEED",),
-        is_patient=True,
-    ),
-    Part(
-        "both-appends",
-        commands=(f"python -m tests.simulation --scenario all {_FRESH} --seeds 5 --both-appends",),
         is_patient=True,
     ),
     *[Part(f"bugs-{name}", commands=(f"{_HUNT} --scenario {name}",), is_patient=True) for name in SEEDS],

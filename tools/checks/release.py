@@ -49,6 +49,7 @@ OWN_PARTS = with_pytest(
         Part("upgrade", tests="compatibility/test_upgrade*.py"),
         Part("rights", tests="integration/rights"),
         Part("demo", commands=("make demo",)),
+        Part("uncompiled", commands=ci.UNCOMPILED),
         Part("simulator", tests="simulation", is_patient=True),
     ],
     "--level release --durations 10 -p tools.checks.early_reports",

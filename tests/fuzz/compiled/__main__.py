@@ -1,155 +1,85 @@
-"""Coverage-guided fuzzing of the compiled code that reads bytes from a client or a disk.
+"""Feeds the same mutated bytes to the sources and to their compiled code, which runs under AddressSanitizer and UBSan.
 
-A target is a module in `targets/` with `MODULES` (the compiled modules to instrument), `seeds()` and `check(content)`,
-which compares the compiled functions with those in Python. A C file of the same name is a second, much faster fuzzer
-for the same inputs. The two share a corpus, which stays in build/fuzz/.
+A target is a module in `targets/`. `MODULES` names the compiled modules that it covers, `seeds()` yields valid inputs,
+and `run(content)` yields the results of one input. A finding is a difference, an unexpected exception, a hang or a crash.
 """
 
 from __future__ import annotations
 
 import argparse
-import json
 import os
-import re
-import signal
-import subprocess
 import sys
 import time
-from dataclasses import dataclass
-from hashlib import sha1
+from collections.abc import Iterator, Sequence
+from contextlib import closing
 from importlib import import_module
-from math import ceil
 from pathlib import Path
+from random import Random
 from typing import Final
 
-from tests.fuzz.compiled import building
+from raftkafka.compiled.sources import SOURCES
+from tests.fuzz.compiled.mutating import Branches, mutated
+from tests.fuzz.compiled.sides import Sides
+from tests.fuzz.sanitized import building
+from tests.support.paths import ROOT
 
-TARGETS: Final = sorted(path.stem for path in (building.HERE / "targets").glob("[a-z]*.py"))
-TURN_S_MAX: Final = 150
-"""The fuzzers take turns, so that each one gets what the other fuzzer of its target has found."""
-_OPTIONS: Final = (
-    "-max_len=4096",
-    "-timeout=0",  # it counts elapsed time; see `_stop_after`
-    "-detect_leaks=0",  # driver.c searches for leaks
-    "-use_value_profile=1",
-    "-entropic_scale_per_exec_time=1",
-    "-print_final_stats=1",
-)
-_SANITIZER: Final = {"ASAN_OPTIONS": "leak_check_at_exit=0:malloc_context_size=5:quarantine_size_mb=16"}
-_HANG_S: Final = 180
-_POLL_S: Final = 0.1
+TARGETS: Final = sorted(path.stem for path in Path(__file__).with_name("targets").glob("[a-z]*.py"))
+_FINDINGS: Final = ROOT / "build" / "fuzz"
 
 
-@dataclass
-class Fuzzer:
-    name: str
-    target: str
-    program: Path
-    environment: dict[str, str]
-    executions: int = 0
-    used_s: float = 0.0
-    coverage: str = ""
-    has_failed: bool = False
-
-    def __str__(self) -> str:
-        return (
-            f"{self.name:16}{self.executions:14,} executions {self.used_s:6.0f} s of processor time   {self.coverage}"
-        )
-
-    def run(self, seconds: float, seed: int) -> None:
-        """Fuzz for so many seconds of processor time."""
-        log, findings = building.OUTPUT / f"{self.name}.log", building.OUTPUT / f"{self.name}-"
-        command = [self.program, _corpus(self.target), *_OPTIONS, f"-seed={seed}", f"-artifact_prefix={findings}"]
-        with (
-            log.open("wb") as output,
-            subprocess.Popen(command, stdout=output, stderr=output, env=os.environ | self.environment) as process,
-        ):
-            try:
-                self.used_s += _stop_after(process, seconds, log)
-            except BaseException:
-                process.kill()
-                raise
-        said = log.read_text(errors="replace")
-        if process.returncode:
-            self.has_failed = True
-            print(f"{said[-8_000:]}\n{self.name} has failed; repeat it with --replay {self.target} FILE")
-            return
-        self.executions += int(re.findall(r"number_of_executed_units: (\d+)", said)[-1])
-        reached, edges = re.findall(r"cov: (\d+)", said)[-1], re.findall(r"(\d+) inline 8-bit counters", said)[0]
-        self.coverage = f"{reached} of {edges} edges"
+def _inputs(seeds: Sequence[bytes], branches: Branches, chance: Random) -> Iterator[bytes]:
+    """The seeds, and then mutations without an end. One that reaches a new branch is mutated further."""
+    corpus = list(seeds)
+    yield from seeds
+    while True:
+        content, known = mutated(corpus, chance), branches.count
+        yield content
+        if branches.count > known:
+            corpus.append(content)
 
 
-def _stop_after(process: subprocess.Popen[bytes], seconds: float, log: Path) -> float:
-    """libFuzzer's own limits count elapsed time, which means little on a busy machine.
-
-    A fuzzer always runs its whole corpus. One that does not stop hangs in an input, which SIGABRT makes it save.
-    """
-    used_s, is_stopping = 0.0, False
-    while process.poll() is None:
-        used_s = time.clock_gettime(~process.pid << 3 | 2)  # the clock that Linux's clock_getcpuclockid names
-        if used_s >= seconds + _HANG_S:
-            process.send_signal(signal.SIGABRT)
-            process.wait()
-        elif used_s >= seconds and not is_stopping and b"INITED" in log.read_bytes():
-            process.send_signal(signal.SIGUSR1)
-            is_stopping = True
-        time.sleep(_POLL_S)
-    return used_s
-
-
-def _corpus(target: str) -> Path:
-    return building.OUTPUT / "corpus" / target
-
-
-def _fuzzers(target: str) -> list[Fuzzer]:
-    """Build a target's fuzzers, and add its seeds to its corpus."""
-    definition = import_module(f"tests.fuzz.compiled.targets.{target}")
-    _corpus(target).mkdir(parents=True, exist_ok=True)
-    for seed in definition.seeds():
-        (_corpus(target) / sha1(seed).hexdigest()).write_bytes(seed)
-    environment = {
-        "FUZZ_TARGET": definition.__name__,
-        "FUZZ_MODULES": json.dumps({name: str(building.module(name)) for name in definition.MODULES}),
-        "PYTHONPATH": os.pathsep.join(sys.path),
-        "PYTHONMALLOC": "malloc",  # Python's own allocator would hide objects from AddressSanitizer
-        **_SANITIZER,
-    }
-    source = Path(definition.__file__).with_suffix(".c")
-    plain = [Fuzzer(source.name, target, building.plain_fuzzer(source), _SANITIZER)] if source.exists() else []
-    return [*plain, Fuzzer(f"{target}.py", target, building.python_fuzzer(), environment)]
-
-
-def _replay(target: str, path: str) -> int:
-    runs = [
-        subprocess.run([each.program, path], env=os.environ | each.environment, check=False)
-        for each in _fuzzers(target)
-    ]
-    return int(any(run.returncode for run in runs))
+def _fuzz(name: str, sides: Sides, branches: Branches, options: argparse.Namespace) -> bool:
+    """Return whether the target has passed."""
+    seeds, began_s = list(sides.target.seeds()), time.process_time()
+    branches.restart()
+    for number, content in enumerate(_inputs(seeds, branches, Random(options.seed)), 1):
+        if finding := sides.finding(content):
+            _FINDINGS.mkdir(parents=True, exist_ok=True)
+            (path := _FINDINGS / f"{name}-{options.seed}-{number}").write_bytes(content)
+            print(f"{finding}\n{name} has a FINDING; repeat it with --replay {name} {path}", flush=True)
+            return False
+        used_s, mutations = time.process_time() - began_s, number - len(seeds)
+        share = used_s * len(options.targets) / options.seconds
+        if mutations == options.inputs or (options.inputs is None and mutations >= 0 and share >= 1):
+            print(f"{name:12}{number:12,} inputs {used_s:6.0f} s {branches.count:6} branches", flush=True)
+            break
+    return True
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.fuzz.compiled", description=__doc__)
-    parser.add_argument("--seconds", type=float, default=120, help="processor time for all fuzzers together")
+    parser.add_argument("--seconds", type=float, default=120, help="processor time of the sources, for all targets")
+    parser.add_argument("--inputs", type=int, help="mutations for each target, instead of a time")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--targets", nargs="+", choices=TARGETS, default=TARGETS)
     parser.add_argument("--replay", nargs=2, metavar=("TARGET", "FILE"), help="run one input")
-    arguments = parser.parse_args()
-    if arguments.replay:
-        return _replay(*arguments.replay)
-    fuzzers = [fuzzer for target in arguments.targets for fuzzer in _fuzzers(target)]
-    share_s = arguments.seconds / len(fuzzers)
-    turns = ceil(share_s / TURN_S_MAX)
-    for turn in range(1, turns + 1):
-        print(f"turn {turn} of {turns}", flush=True)
-        for fuzzer in [each for each in fuzzers if not each.has_failed]:
-            fuzzer.run(max(0, share_s * turn / turns - fuzzer.used_s), arguments.seed + turn)
-            print(fuzzer, flush=True)
-    executions, used_s = sum(each.executions for each in fuzzers), sum(each.used_s for each in fuzzers)
-    failed = [each.name for each in fuzzers if each.has_failed]
-    verdict = f"FINDINGS by {', '.join(failed)}" if failed else "no findings"
-    print(f"{verdict} in {executions:,} executions and {used_s:.0f} s of processor time")
+    options = parser.parse_args()
+    environment = building.environment()
+    if options.replay:
+        with closing(Sides(options.replay[0], environment)) as sides:
+            finding = sides.finding(Path(options.replay[1]).read_bytes())
+        print(finding or "no finding")
+        return int(bool(finding))
+    branches, failed = Branches({import_module(name).__file__ for name in SOURCES}), []
+    for name in options.targets:
+        with closing(Sides(name, environment)) as sides:
+            if not _fuzz(name, sides, branches, options):
+                failed.append(name)
+    print(f"FINDINGS by {', '.join(failed)}" if failed else "no findings")
     return int(bool(failed))
 
 
 if __name__ == "__main__":
+    if os.environ.get("RAFTKAFKA_COMPILED") != "0":
+        os.execve(sys.executable, sys.orig_argv, os.environ | {"RAFTKAFKA_COMPILED": "0"})
     sys.exit(main())

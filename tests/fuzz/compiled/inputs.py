@@ -1,39 +1,51 @@
-"""What the targets share. inputs.h does the same for the fuzzers in C."""
+"""What the targets share: the parts of an input, and calls that may refuse it."""
 
 from __future__ import annotations
 
 import ctypes
-from collections.abc import Iterator
-from contextlib import contextmanager
-from typing import Final
+import struct
+from collections.abc import Callable
+from typing import Any, Final
 
 from crc32c import crc32c
+
+from raftkafka.model.errors import RaftKafkaError
 
 KEEPS_CHECKSUMS: Final = 1
 FITS_LENGTH: Final = 2
 """Bits of an input's first byte. Without them, nearly every mutation would end at a length or a checksum."""
 NOW_MS: Final = 1_700_000_000_000
 
-_C = ctypes.CDLL(None)
-_C.malloc.argtypes, _C.malloc.restype = (ctypes.c_size_t,), ctypes.c_void_p
-_C.free.argtypes, _C.free.restype = (ctypes.c_void_p,), None
-_VIEW = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_ssize_t, ctypes.c_int)(
-    ("PyMemoryView_FromMemory", ctypes.pythonapi)
-)
-_WRITABLE: Final = 0x200
+
+def split(layout: str, content: bytes) -> tuple[Any, ...]:
+    """The numbers at the start of an input, and then the rest of it. Zeros complete a short input."""
+    size = struct.calcsize(layout)
+    return *struct.unpack(layout, content[:size].ljust(size, b"\0")), content[size:]
 
 
-@contextmanager
-def exact(content: bytes) -> Iterator[memoryview]:
-    """A copy in a heap block of exactly its size, so that AddressSanitizer notices any access beyond it.
+def exact(content: bytes) -> memoryview:
+    """A writable copy in a heap block of exactly its size, so that AddressSanitizer notices any access beyond it."""
+    return memoryview((ctypes.c_ubyte * len(content)).from_buffer_copy(content) if content else bytearray()).cast("B")
 
-    The end of the block raises BufferError if compiled code has not released the buffer.
-    """
-    address = _C.malloc(len(content))
-    with _VIEW(address, len(content), _WRITABLE) as view:
-        view[:] = content
-        yield view
-    _C.free(address)
+
+def attempt(function: Callable[..., object], *arguments: object) -> object:
+    """The result of a call, or its refusal. Any other exception is a finding, even if both sides raise it."""
+    try:
+        return function(*arguments)
+    except (RaftKafkaError, ValueError) as error:
+        return type(error).__name__, str(error), plain(vars(error))
+
+
+def plain(result: object) -> object:
+    """A form of a result whose `repr` has all of its content, and no address."""
+    match result:
+        case memoryview():
+            return bytes(result)
+        case list() | tuple():
+            return [type(result).__name__, *map(plain, result)]
+        case dict():
+            return {key: plain(each) for key, each in result.items()}
+    return result
 
 
 def repaired(content: bytes, flags: int) -> bytes:

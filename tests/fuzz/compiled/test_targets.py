@@ -1,27 +1,55 @@
-"""Only `make nightly` fuzzes. These tests notice earlier that a target no longer fits the code."""
+"""The targets cover every parser, and the fuzzer notices each kind of finding."""
 
+import os
 import subprocess
 import sys
-from importlib import import_module
 
 import pytest
 
-from raftkafka import compiled
+from raftkafka.compiled.status import MODULES
 from tests.fuzz.compiled.__main__ import TARGETS
-from tests.fuzz.compiled.building import HERE, ROOT
+from tests.fuzz.compiled.sides import target_of
+from tests.support.paths import ROOT
 
-PARSE_NOTHING = {"io._sender", "io._syncs", "io._workers", "values._fast"}
-CHECK_SEEDS = "from tests.fuzz.compiled.targets.{} import check, seeds; assert [check(each) for each in seeds()]"
+PARSE_NOTHING = {"adapters.disk.device_sync", "client.producer.appending"}
+"""The compiled modules that read no bytes from a client or a disk."""
+FAULTY = """
+import ctypes
+from raftkafka.compiled.loader import obstacle
+def seeds():
+    return [b"seed"]
+def run(content):
+    yield {}
+"""
+WITH_MORE_TARGETS = """
+import sys
+from tests.fuzz.compiled import __main__ as fuzzer
+fuzzer.TARGETS.append("faulty")
+fuzzer._FINDINGS = fuzzer.Path(sys.argv.pop())
+sys.exit(fuzzer.main())
+"""
 
 
 def test_every_module_that_reads_foreign_bytes_has_a_target():
-    fuzzed = {name for each in TARGETS for name in import_module(f"tests.fuzz.compiled.targets.{each}").MODULES}
-    assert fuzzed >= {f"raftkafka.compiled.{name}" for name in {*compiled.modules()} - PARSE_NOTHING}
+    assert {name for each in TARGETS for name in target_of(each).MODULES} == set(MODULES) - PARSE_NOTHING
 
 
-@pytest.mark.parametrize("target", TARGETS)
-def test_a_target_passes_its_seeds(target):
-    # In a process of its own, because a target may set context variables.
-    assert subprocess.call([sys.executable, "-c", CHECK_SEEDS.format(target)], cwd=ROOT) == 0
-    if (source := HERE / "targets" / f"{target}.c").exists():
-        assert subprocess.call(["cc", "-std=gnu23", "-fsyntax-only", "-Werror", f"-I{ROOT / 'raftkafka'}", source]) == 0
+@pytest.mark.timeout(1_800)  # the first test builds the modules
+@pytest.mark.parametrize(
+    ("result", "said"),
+    [
+        ("content", "no findings"),
+        ("content == b'seed' or obstacle()", "compiled:   None"),
+        ("content[100_000]", "IndexError"),
+        ("obstacle() or ctypes.string_at(id(bytes(1_000)), 100)", "heap-use-after-free"),
+    ],
+)
+def test_a_difference_an_exception_and_a_report_are_findings(tmp_path, result, said):
+    # The tests' folders are namespace packages, so this one joins the real targets.
+    (targets := tmp_path / "tests/fuzz/compiled/targets").mkdir(parents=True)
+    (targets / "faulty.py").write_text(FAULTY.format(result))
+    command = [sys.executable, "-c", WITH_MORE_TARGETS, "--targets", "faulty", "--inputs", "20", tmp_path]
+    environment = os.environ | {"PYTHONPATH": str(tmp_path), "RAFTKAFKA_COMPILED": "0"}
+    done = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True)
+    assert said in done.stdout + done.stderr
+    assert done.returncode == len(list(tmp_path.glob("faulty-*"))) == (said != "no findings")

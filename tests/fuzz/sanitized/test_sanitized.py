@@ -5,14 +5,16 @@ import sys
 
 import pytest
 
-from raftkafka import compiled
-from tests.fuzz.compiled.building import ROOT
+from tests.fuzz.sanitized.building import MODULES
+from tests.support.paths import ROOT
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]  # the first test builds the modules
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1_800)]  # the first test builds the modules
 
 NODE = """
-import subprocess, sys
+import importlib, subprocess, sys
+from raftkafka.compiled.sources import SOURCES
 from raftkafka.testing import BlockingCluster
+list(map(importlib.import_module, SOURCES))
 lines = b"".join([b"%d\\n" % number * 10 for number in range(5_000)])
 with BlockingCluster(processes=True, topics={"orders": 1}) as cluster:
     rk, where = [sys.prefix + "/bin/rk"], ["orders", "--bootstrap-server", cluster.bootstrap]
@@ -21,9 +23,9 @@ with BlockingCluster(processes=True, topics={"orders": 1}) as cluster:
 """
 READ_OF_FREED_MEMORY = """
 import ctypes
-from raftkafka.record.compiled import read_values
+from raftkafka.record.outline import Outline
 freed = (ctypes.c_char * 100).from_address(id(bytes(1_000)))
-read_values(memoryview(freed), 0, 100, 1, 0)
+Outline(memoryview(freed).cast("B")).advance()
 """
 
 
@@ -36,7 +38,7 @@ def sanitized(*command):
 def test_a_node_serves_records_with_all_modules_sanitized():
     done = sanitized(sys.executable, "-c", NODE)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert f"with {len(compiled.modules())} sanitized modules" in done.stdout
+    assert f"with {len(MODULES)} sanitized modules" in done.stdout
 
 
 def test_a_finding_fails_the_run_even_if_the_command_ignores_it():

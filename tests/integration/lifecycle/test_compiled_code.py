@@ -13,7 +13,7 @@ from raftkafka.operations.local.layout import HOST
 from tests.support.rk import rk_output
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.timeout(240), pytest.mark.skipif(obstacle() is not None, reason="needs the compiled modules")]
+pytestmark = [pytest.mark.timeout(240), pytest.mark.skipif(obstacle() is not None, reason="this run is uncompiled")]
 
 SWITCHED_OFF = "import os; os.environ['RAFTKAFKA_COMPILED'] = '0'"
 NOT_BUILT = "import sys; sys.modules['raftkafka.compiled._stamp'] = None"

@@ -14,6 +14,7 @@ EXCUSED: Final = (
     "this machine has no IPv6",
     "this version sends no signed tokens",
     "this Python needs no help",
+    "this run is uncompiled",
     "these interpreters unfreeze all objects at once",
 )
 """Parts of skip reasons that no installation can fix: the kernel forbids the test, or it is about another version."""

@@ -7,7 +7,7 @@ from importlib.util import spec_from_file_location
 from pathlib import Path
 
 PATHS = json.loads(os.environ["SANITIZED_MODULES"])
-LOADS = Path(os.environ["SANITIZED_LOADS"])
+LOADS = Path(os.environ.get("SANITIZED_LOADS", os.devnull))
 
 
 class SanitizedModules:
