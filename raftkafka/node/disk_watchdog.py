@@ -19,6 +19,7 @@ from typing import Final, Self
 
 from raftkafka.adapters.disk import os_disk
 from raftkafka.broker.logs import journal_writer
+from raftkafka.compiled import system
 
 _log = logging.getLogger("raftkafka.disk")
 
@@ -125,7 +126,7 @@ def _disk_calls(innermost: FrameType) -> list[FrameType]:
         module = frame.f_globals.get("__name__", "")
         if module.startswith(_DISK_MODULES):
             calls.append(frame)
-        elif module.startswith("raftkafka."):
+        elif module.startswith("raftkafka.") and module != system.__name__:
             break
     return calls
 

@@ -1,13 +1,12 @@
 """The interface to threads that send responses, so that the event loop does not wait for the kernel.
 
-Layer 1. A socket is the descriptor that a transport has lent. With TLS, that object also carries the cipher.
-See docs/design/connections.md.
+A socket is the `socket.socket` that a transport without TLS has lent. See docs/design/connections.md.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Protocol
+from typing import Any, Protocol
 
 from raftkafka.model.file_region import FileRegion
 
@@ -20,11 +19,11 @@ bytes or a failure: an `OSError` of the socket, or a `StorageError` of a region.
 
 
 class Sender(Protocol):
-    def __call__(self, socket: int, parts: Sequence[FramePart], progress: Progress, /) -> object:
+    def __call__(self, socket: Any, parts: Sequence[FramePart], progress: Progress, /) -> object:
         """Start sending. Until the end, the caller must neither write to the socket nor close it. If the caller shuts
         it down, the sending fails soon.
 
         Raises:
-            OSError: no thread is available, or the workers cannot encrypt the parts. Nothing is sent.
+            OSError: no thread is available. Nothing is sent.
         """
         ...

@@ -6,12 +6,10 @@ from typing import Any, Protocol
 
 
 class Stream(Protocol):
-    """The plain bytes of a socket. It never blocks. `adapters.tls.stream.PythonStream` describes the members."""
+    """The plain bytes of a socket. It never blocks. `adapters.tls.stream.SslStream` describes the members."""
 
     @property
     def tls(self) -> Any: ...
-    @property
-    def cipher(self) -> object: ...
     @property
     def has_more(self) -> bool: ...
     @property
@@ -32,11 +30,6 @@ class Tls(Protocol):
 
     def open_stream(self, connection: Any) -> TlsStream:
         """The server's end of an accepted socket, with the current certificates."""
-        ...
-
-    @property
-    def suits_workers(self) -> bool:
-        """Whether `ports.sender` can encrypt for its connections."""
         ...
 
     def client_context(self) -> Any:

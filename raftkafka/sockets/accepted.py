@@ -94,10 +94,10 @@ class AcceptedSocket:
         if not self._is_closed:
             self.group.budget.admit(self)
 
-    def lend(self) -> int:
-        """The descriptor, which stays open until `take_back`."""
+    def lend(self) -> socket.socket:
+        """The socket, which stays open until `take_back`."""
         self._is_lent = True
-        return self.socket.fileno()
+        return self.socket
 
     def take_back(self) -> None:
         self._is_lent = False

@@ -8,11 +8,11 @@ import socket
 class PlainStream:
     """Implements `ports.tls.Stream` with the socket's own calls."""
 
-    __slots__ = ("_socket", "cipher", "has_ended", "has_more", "tls")
+    __slots__ = ("_socket", "has_ended", "has_more", "tls")
 
     def __init__(self, connection: socket.socket) -> None:
         self._socket = connection
-        self.tls = self.cipher = None
+        self.tls = None
         self.has_ended = self.has_more = False
 
     def receive(self, buffer: memoryview, /) -> int:

@@ -7,6 +7,7 @@ Unless the protocol closes first, it gets all bytes that arrived before the end,
 from __future__ import annotations
 
 import asyncio
+import errno
 import socket
 from collections import deque
 from collections.abc import Callable, Iterable
@@ -21,12 +22,6 @@ STEP_BYTES: Final = 256 << 10
 """The loop sends no more than this for a connection before it serves others."""
 HIGH_BYTES: Final = 64 << 10
 CLOSE_TIMEOUT_S: Final = 30.0
-
-
-class EncryptedSocket(int):
-    """The descriptor of a socket with TLS. A job that gets it moves bytes only through `cipher` (`_job_socket.h`)."""
-
-    cipher: object
 
 
 class SocketTransport(asyncio.Transport):
@@ -210,16 +205,14 @@ class SocketTransport(asyncio.Transport):
 
     @property
     def can_lend(self) -> bool:
-        """Whether a thread can send on this socket. With TLS, that takes the compiled cipher."""
-        return self._stream.tls is None or self._stream.cipher is not None
+        """Whether a thread can send on this socket. With TLS, only the loop can."""
+        return self._stream.tls is None
 
-    def lend(self) -> int:
-        """The descriptor for a thread that sends. It stays open until `accepted.take_back`."""
-        if self._stream.tls is None:
-            return self.accepted.lend()
-        descriptor = EncryptedSocket(self.accepted.lend())
-        descriptor.cipher = self._stream.cipher
-        return descriptor
+    def lend(self) -> socket.socket:
+        """The socket, for a thread that sends. It stays open until `accepted.take_back`."""
+        if not self.can_lend:
+            raise OSError(errno.EOPNOTSUPP, "a thread would send plain bytes on a socket with TLS")
+        return self.accepted.lend()
 
     def _take_step(self) -> Buffer:
         """Buffers are joined, because the copy costs less than a record and a system call for each."""

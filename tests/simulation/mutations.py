@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
 
+from crc32c import crc32c
+
 from raftkafka.adapters.peers import patient_timeout
 from raftkafka.adapters.raft.allowances import Allowances
 from raftkafka.adapters.raft.core import RaftCore
@@ -357,7 +359,17 @@ def serve_damaged_bytes() -> Iterator[None]:
     def make(_: Any) -> Any:
         return lambda content: Anything()
 
-    with in_python(), _replaced(batches, "crc32c", make), _replaced(runs, "crc32c", make):
+    def with_right_checksums(run_in: Any) -> Any:
+        def run_in_copy(chunk: bytes, rules: bytes) -> Any:
+            copy, at = bytearray(chunk), 0
+            while at + 61 <= len(copy) and (stop := at + 12 + int.from_bytes(copy[at + 8 : at + 12])) >= at + 61:
+                copy[at + 17 : at + 21] = crc32c(copy[at + 21 : stop]).to_bytes(4)
+                at = stop
+            return run_in(copy, rules)
+
+        return run_in_copy
+
+    with in_python(), _replaced(batches, "crc32c", make), _replaced(runs, "run_in", with_right_checksums):
         yield
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from raftkafka.adapters.disk.sync_threads import SyncThreads
 from raftkafka.adapters.system.thread_pool import ThreadPool
+from raftkafka.adapters.workers.threads import Workers
 
 
 class DirectoryThreads:
@@ -15,7 +16,7 @@ class DirectoryThreads:
     def __init__(self, threads: int) -> None:
         self.pool = ThreadPool(threads, "disk", keeps_one=True)
         self.syncs = SyncThreads(2 * threads)  # so that a journal does not wait behind the syncs of segments
-        self.readers = SyncThreads(threads, compiled=False)
+        self.readers = Workers(threads, "read")
 
     def close(self) -> None:
         """Stop the threads after they finish their work."""

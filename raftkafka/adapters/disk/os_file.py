@@ -35,7 +35,8 @@ _OF_ONE_FILE: Final = frozenset(
 _UNREADABLE: Final = frozenset({errno.EIO, errno.EBADMSG, errno.ENODATA, getattr(errno, "EUCLEAN", errno.EIO)})
 """How drives and file systems answer a read of a bad sector, or of a block that fails their checksum."""
 FILE_FLAGS: Final = os.O_RDWR | os.O_APPEND | os.O_NOFOLLOW | os.O_CLOEXEC
-_NO_NOWAIT: Final = frozenset({errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS})
+NO_NOWAIT: Final = frozenset({errno.ENOTSUP, errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS})
+"""How a system answers if it cannot read only from the page cache."""
 _KNOWS_NOWAIT: Final = hasattr(os, "RWF_NOWAIT")
 _FALLOC_FL_KEEP_SIZE: Final = 1
 
@@ -232,7 +233,7 @@ class OsFile:
         except BlockingIOError:
             return None
         except OSError as error:
-            if error.errno in _NO_NOWAIT:
+            if error.errno in NO_NOWAIT:
                 self._nowait_works = False  # per file: other files may be on other file systems
                 return self.read(position, count)
             raise _failure("read", self.path, error) from error

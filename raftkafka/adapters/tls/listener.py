@@ -22,8 +22,8 @@ from typing import Final, NamedTuple
 
 from cryptography import x509
 
-from raftkafka.adapters.tls import stream as tls_stream
 from raftkafka.adapters.tls.renewal import Duties, Peers, Stores, own_objection, peers_objection
+from raftkafka.adapters.tls.stream import SslStream
 from raftkafka.adapters.tls.watched_store import WatchedStore
 from raftkafka.client.connection import openssl
 from raftkafka.client.connection.stores import anchors_of, keys_of
@@ -131,11 +131,7 @@ class ListenerTls:
         """What the last refusal depended on, besides the files."""
 
     def open_stream(self, connection: socket.socket) -> TlsStream:
-        return tls_stream.open_stream(connection, self.server_context())
-
-    @property
-    def suits_workers(self) -> bool:
-        return tls_stream.IS_COMPILED
+        return SslStream(connection, self.server_context())
 
     @property
     def serves_nodes(self) -> bool:

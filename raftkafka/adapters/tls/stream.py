@@ -1,8 +1,7 @@
 """Decrypts what a socket receives, and encrypts what it sends. It knows no event loop and never blocks. Layer 4.
 
-`_tls.Stream` is the compiled twin, which the workers can use too (docs/design/connections.md). In both, OpenSSL does
-not read the socket itself: it would not return for as long as a peer sends records without content, such as key
-updates.
+OpenSSL does not read the socket itself: it would not return for as long as a peer sends records without content, such as
+key updates. See docs/design/connections.md.
 """
 
 from __future__ import annotations
@@ -14,13 +13,6 @@ import ssl
 from contextlib import suppress
 from typing import Final
 
-from raftkafka.compiled import load
-from raftkafka.ports.tls import TlsStream
-
-IS_COMPILED: Final = load("io._tls")
-if IS_COMPILED:
-    from raftkafka.compiled.io import _tls
-
 Buffer = bytes | bytearray | memoryview
 
 PIECE_BYTES: Final = 64 << 10
@@ -29,15 +21,7 @@ KEPT_MAX_BYTES: Final = 256 << 10
 """A peer that provokes alerts without reading them is cut off."""
 
 
-def open_stream(connection: socket.socket, context: ssl.SSLContext) -> TlsStream:
-    if not IS_COMPILED:
-        return PythonStream(connection, context)
-    return _tls.Stream(
-        connection.fileno(), lambda: context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_side=True)
-    )
-
-
-class PythonStream:
+class SslStream:
     """The server's end of a connection. Methods raise OSError, which includes `ssl.SSLError`.
 
     The public attributes are read-only.
@@ -46,9 +30,6 @@ class PythonStream:
     __slots__ = (
         "_error", "_incoming", "_is_over", "_kept", "_outgoing", "_socket", "_uncounted", "has_ended", "has_more", "tls",
     )  # fmt: skip
-
-    cipher: Final = None
-    """What the workers need to use a compiled stream (`_cipher.h`)."""
 
     def __init__(self, connection: socket.socket, context: ssl.SSLContext) -> None:
         self._socket = connection
@@ -131,8 +112,13 @@ class PythonStream:
                 self._uncounted -= count
                 sent += count
             else:
-                self._uncounted = self.tls.write(view[sent : sent + PIECE_BYTES])
+                self._encrypt(view[sent : sent + PIECE_BYTES])
         return sent
+
+    def _encrypt(self, piece: memoryview) -> None:
+        """Each call of `write` makes only one record. They leave together, because the system call costs the most."""
+        while self._uncounted < len(piece):
+            self._uncounted += self.tls.write(piece[self._uncounted :])
 
     def flush(self) -> bool:
         """Send what is encrypted. Return False if the socket is full."""

@@ -1,1 +1,1 @@
-"""Layer 4: the compiled threads of an event loop, and their jobs on sockets."""
+"""Threads that work for an event loop, and the sending of responses in them."""

@@ -1,69 +1,65 @@
-"""The threads that run the compiled jobs of an event loop: they read and send bytes without the GIL.
+"""Threads that run calls for an event loop, at the cost of one queue operation and one wake-up of the loop for each.
 
-Layer 4. The loop owns its pool through the reader that it has registered, so the threads stop when the loop closes. A
-caller therefore asks `workers` each time and does not keep the pool. A forked child starts a pool of its own.
-See docs/design/connections.md.
+A `concurrent.futures` pool costs a lock, two futures and three loop turns per call. Invariant: a started call finishes
+even if the caller stops waiting. See docs/design/connections.md.
 """
 
 from __future__ import annotations
 
 import asyncio
-import os
+import contextlib
 from collections.abc import Callable
+from contextvars import Context, copy_context
+from functools import partial
 from typing import Final
-from weakref import WeakValueDictionary
 
 from raftkafka._cores import usable_cores
-from raftkafka.compiled import load
-
-IS_COMPILED: Final = load("io._workers")
-if IS_COMPILED:
-    from raftkafka.compiled.io._workers import Threads
+from raftkafka.adapters.system.thread_pool import ThreadPool
 
 THREADS_MIN: Final = 2
 """Even on one core, one long read must not stop all others."""
 THREADS_MAX: Final = 8
 
+Call = Callable[[], None]
+Done = Callable[[BaseException | None], None]
+"""Called on the loop with the failure, or with None on success."""
+
+
+def threads_for_cores() -> int:
+    """The number of threads for work that never waits."""
+    return min(max(usable_cores(), THREADS_MIN), THREADS_MAX)
+
 
 class Workers:
-    """A pool whose threads start on demand. Call it only on the loop's thread."""
+    """Up to `threads` threads, started on demand. The arguments are those of `ThreadPool`. Call it on the loop's thread."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, threads: int) -> None:
-        self._loop = loop
-        self._threads: Threads[Callable[[], None]] = Threads(threads)
-        loop.add_reader(self._threads.fileno(), self._collect)
+    def __init__(self, threads: int, name: str, *, keeps_one: bool = False) -> None:
+        self._threads_max = threads
+        self._name = name
+        self._pool = ThreadPool(threads, name, keeps_one=keeps_one)
 
-    def submit(self, job: object, callback: Callable[[], None]) -> None:
-        """Run `job`, a capsule as in `_workers.h`, and then call `callback` on the loop. A job cannot be cancelled.
+    def run(self, call: Call, then: Done) -> None:
+        """Run `call` in a thread, and then `then` on the loop.
 
         Raises:
-            OSError: the system refuses the first thread.
+            RuntimeError: the system refuses the first thread. Neither function is called.
         """
-        self._threads.submit(job, callback)
+        # The callback may start tasks, which must belong to the caller's node and not to the thread's empty context.
+        self._pool.start(partial(_run, asyncio.get_running_loop(), copy_context(), call, then))
 
-    def _collect(self) -> None:
-        ended = self._threads.collect()
-        # Use separate callbacks, so that an exception in one does not prevent the others.
-        for callback in ended[1:]:
-            self._loop.call_soon(callback)
-        if ended:
-            ended[0]()
+    def close(self, *, wait: bool = True) -> None:
+        """Stop the threads after they finish all submitted work."""
+        pool, self._pool = self._pool, ThreadPool(self._threads_max, self._name)  # a read may outlive the disk
+        pool.shutdown(wait)
 
 
-_pools: WeakValueDictionary[int, Workers] = WeakValueDictionary()
-"""By the id of the loop, which the pool keeps alive."""
-os.register_at_fork(after_in_child=_pools.clear)
-
-
-def workers() -> Workers:
-    """The pool of the running loop. It needs IS_COMPILED.
-
-    Raises:
-        OSError: the process has no descriptors left for a new pool.
-    """
-    loop = asyncio.get_running_loop()
-    pool = _pools.get(id(loop))
-    if pool is None:
-        threads = min(max(usable_cores(), THREADS_MIN), THREADS_MAX)
-        pool = _pools[id(loop)] = Workers(loop, threads)
-    return pool
+def _run(loop: asyncio.AbstractEventLoop, context: Context, call: Call, then: Done) -> None:
+    failure: BaseException | None = None
+    try:
+        call()
+    except BaseException as error:  # noqa: BLE001 - every exception is passed to the caller
+        failure = error
+    # If the loop has been closed, no caller is waiting.
+    with contextlib.suppress(RuntimeError):
+        loop.call_soon_threadsafe(then, failure, context=context)
+    del then, failure  # the traceback refers to this frame

@@ -118,7 +118,7 @@ class Outlet:
 
     def _hand_over(self, transport: asyncio.Transport) -> bool:
         """Give all sendable bytes to the sender, or wait for the transport to drain first. False without a sender."""
-        if self._sender is None or not isinstance(transport, SocketTransport):
+        if self._sender is None or not isinstance(transport, SocketTransport) or not transport.can_lend:
             return False
         if transport.get_write_buffer_size():
             transport.set_write_buffer_limits(high=0)  # it pauses now, and resumes when it is empty

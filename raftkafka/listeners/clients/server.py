@@ -63,8 +63,6 @@ class BrokerServer:
         gate: Gate | None = None,
         sender: Sender | None = None,
     ) -> None:
-        if tls is not None and not tls.suits_workers:
-            sender = None
         self._arrivals = arrivals
         self._tls = tls
         self._marks = [tls_mark(each).encode() for each in accepted(cluster_secret)] if serves_nodes else []

@@ -1,25 +1,30 @@
-"""Verifies a run of stored batches. This is the inner loop of every fetch, and `_runs.h` is its compiled twin.
+"""Verifies a run of stored batches. This is the inner loop of every fetch. Compiled, it needs no GIL.
 
-Layer 2, pure. Invariant (I15): every batch of a run is complete, has a valid checksum and continues the preceding
-offsets. The checksum does not cover offset and epoch, so both are compared with their expected values.
+Invariant (I15): every batch of a run is complete, has a valid checksum and continues the preceding offsets. The
+checksum does not cover offset and epoch, so both are compared with their expected values.
 """
-
-from __future__ import annotations
 
 from struct import Struct, pack
 from typing import Final
 
-from crc32c import crc32c
-
-from raftkafka.compiled import COMPILED, load
+from raftkafka.compiled import checksum
 from raftkafka.ports.disk import Bytes, Run, RunRead
-from raftkafka.record.header import CRC_START, HEADER_BYTES, LENGTH_OVERHEAD, MAGIC
+from raftkafka.record import header
 from raftkafka.replica.epochs import EpochHistory
 
 DAMAGED: Final = -1
 
-_SHAPE: Final = Struct(">qiibI2xi").unpack_from
-_RULES: Final = Struct("=4q").pack
+# Compiled, these are C numbers.
+_DAMAGED: Final = DAMAGED
+_HEADER_BYTES: Final = header.HEADER_BYTES
+_LENGTH_OVERHEAD: Final = header.LENGTH_OVERHEAD
+_CRC_START: Final = header.CRC_START
+_MAGIC: Final = header.MAGIC
+_TWO_TO_32: Final = 1 << 32
+
+_RULES: Final = Struct("=4q")
+"""The arguments of `RunCheck.begin`. Pairs of a start offset and an epoch follow them."""
+_NO_EPOCHS: Final = memoryview(b"").cast("q")
 
 
 def rules_of(base_offset: int, end: int, gaps_below: int, epochs: EpochHistory) -> bytes:
@@ -29,7 +34,7 @@ def rules_of(base_offset: int, end: int, gaps_below: int, epochs: EpochHistory) 
     Compaction leaves gaps between batches. A batch may follow a gap only if it ends below `gaps_below`.
     """
     epoch, start = epochs.span_at(base_offset)
-    rules = _RULES(base_offset, end, gaps_below, epoch)
+    rules = _RULES.pack(base_offset, end, gaps_below, epoch)
     while start is not None:
         epoch, following = epochs.span_at(start)
         rules += pack("=2q", start, epoch)
@@ -37,46 +42,107 @@ def rules_of(base_offset: int, end: int, gaps_below: int, epochs: EpochHistory) 
     return rules
 
 
-def sound_run_in_python(buffer: Bytes, rules: bytes, /) -> Run:
-    """Find the longest run of valid batches at the start of `buffer`."""
-    expected, end, gaps_below, epoch, *later = memoryview(rules).cast("q")
-    later.reverse()
-    view, limit = memoryview(buffer), len(buffer)
-    position, first, empty = 0, expected, 0
-    while limit - position >= HEADER_BYTES:
-        base, length, leader_epoch, magic, crc, last_delta = _SHAPE(buffer, position)
-        size, last = length + LENGTH_OVERHEAD, base + last_delta
-        if magic != MAGIC or size < HEADER_BYTES or last_delta < 0:
-            return position, first, expected, DAMAGED, empty
-        if base != expected and (base < expected or last >= gaps_below):
-            return position, first, expected, DAMAGED, empty
-        while later and base >= later[-1]:
-            later.pop()
-            epoch = later.pop()
-        if leader_epoch != epoch:
-            return position, first, expected, DAMAGED, empty
-        if size > limit - position:
-            return position, first, expected, size, empty
-        # The checksum comes before `end`: a damaged batch may appear to extend past it.
-        if crc32c(view[position + CRC_START : position + size]) != crc:
-            return position, first, expected, DAMAGED, empty
-        if last >= end:
-            return position, first, expected, 0, empty
-        if not position:
-            first = base
-        position += size
-        empty += size == HEADER_BYTES
-        expected = last + 1
-    return position, first, expected, HEADER_BYTES, empty
+class RunCheck:
+    """A run that grows as its bytes arrive. The public attributes are those of `ports.disk.Run`, and read-only.
+
+    `begin` or `begin_by_rules` starts a run, so one object can serve many.
+    """
+
+    def __init__(self) -> None:
+        self._later = _NO_EPOCHS
+        self.begin(0, 0, 0, 0)
+
+    def begin(self, base_offset: int, end: int, gaps_below: int, epoch: int) -> None:
+        """Start a run whose batches all have the leader epoch `epoch`. `rules_of` describes the other arguments."""
+        if base_offset < 0 or end < 0 or gaps_below < 0:
+            raise ValueError("malformed rules: an offset is negative")
+        self.size = 0
+        self.first_offset = base_offset
+        self.next_offset = base_offset
+        self.following = _HEADER_BYTES
+        self.empty_batches = 0
+        self._end = end
+        self._gaps_below = gaps_below
+        self._epoch = epoch
+        self._later_at = 0
+        self._later_stop = 0
+
+    def begin_by_rules(self, rules: bytes) -> None:
+        """Start a run with the result of `rules_of`."""
+        if type(rules) is not bytes or len(rules) < _RULES.size or len(rules) % 16:
+            raise ValueError("malformed rules")
+        base_offset, end, gaps_below, epoch = _RULES.unpack_from(rules)
+        self.begin(base_offset, end, gaps_below, epoch)
+        if len(rules) > _RULES.size:
+            self._later = memoryview(rules)[_RULES.size :].cast("q")
+            self._later_stop = len(self._later)
+
+    def extend(self, buffer: Bytes, at: int, size: int) -> int:
+        """Add the sound batches at the start of `buffer[at : at + size]`, which follows the run. Returns their bytes."""
+        if at < 0 or not 0 <= size <= len(buffer) - at:
+            raise IndexError("the window exceeds the buffer")
+        added = 0
+        while size - added >= _HEADER_BYTES:
+            batch = at + added
+            base_offset = _int32(buffer, batch) * _TWO_TO_32 + _uint32(buffer, batch + 4)
+            batch_size = _int32(buffer, batch + 8) + _LENGTH_OVERHEAD
+            last_delta = _int32(buffer, batch + 23)
+            self.following = _DAMAGED
+            if buffer[batch + 16] != _MAGIC or batch_size < _HEADER_BYTES or last_delta < 0:
+                break
+            if not self._continues(base_offset, last_delta) or _int32(buffer, batch + 12) != self._epoch_at(
+                base_offset
+            ):
+                break
+            if batch_size > size - added:
+                self.following = batch_size
+                break
+            # The checksum comes before the end: a damaged batch may appear to extend past it.
+            if checksum.crc32c(buffer, batch + _CRC_START, batch_size - _CRC_START) != _uint32(buffer, batch + 17):
+                break
+            if base_offset >= self._end - last_delta:
+                self.following = 0
+                break
+            self._add(base_offset, last_delta, batch_size)
+            added += batch_size
+        return added
+
+    def _continues(self, base_offset: int, last_delta: int) -> bool:
+        # The delta is subtracted from the limit, because its sum with a damaged offset could exceed 64 bits.
+        return base_offset == self.next_offset or self.next_offset < base_offset < self._gaps_below - last_delta
+
+    def _epoch_at(self, offset: int) -> int:
+        while self._later_at < self._later_stop and offset >= self._later[self._later_at]:
+            self._epoch = self._later[self._later_at + 1]
+            self._later_at += 2
+        return self._epoch
+
+    def _add(self, base_offset: int, last_delta: int, batch_size: int) -> None:
+        if not self.size:
+            self.first_offset = base_offset
+        self.size += batch_size
+        self.empty_batches += batch_size == _HEADER_BYTES
+        self.next_offset = base_offset + last_delta + 1
+        self.following = _HEADER_BYTES
+
+    def run(self) -> Run:
+        return self.size, self.first_offset, self.next_offset, self.following, self.empty_batches
 
 
-IS_COMPILED: Final = load("io._runs")
-if IS_COMPILED:
-    from raftkafka.compiled.io._runs import sound_run
+def _uint32(buffer: Bytes, at: int) -> int:
+    return ((buffer[at] * 256 + buffer[at + 1]) * 256 + buffer[at + 2]) * 256 + buffer[at + 3]
+
+
+def _int32(buffer: Bytes, at: int) -> int:
+    return _uint32(buffer, at) - (_TWO_TO_32 if buffer[at] > 127 else 0)
 
 
 def run_in(chunk: Bytes, rules: bytes) -> Run:
-    return (sound_run if IS_COMPILED and COMPILED.get() else sound_run_in_python)(chunk, rules)
+    """The longest run of valid batches at the start of `chunk`."""
+    check = RunCheck()
+    check.begin_by_rules(rules)
+    check.extend(chunk, 0, len(chunk))
+    return check.run()
 
 
 def verified(chunk: Bytes, rules: bytes) -> RunRead:

@@ -18,7 +18,7 @@ from raftkafka.compiled import COMPILED
 from raftkafka.ports.disk import Bytes, File
 from raftkafka.replica.append_state import IS_COMPILED, AppendState, SegmentEnd
 from raftkafka.storage.batches import walk
-from raftkafka.storage.read.runs import sound_run_in_python
+from raftkafka.storage.read.runs import run_in
 
 SKIPPED_MAX_BYTES: Final = 72 << 10
 """How much a read may take in besides its records. It begins at an indexed batch, which is usually an earlier one."""
@@ -74,7 +74,7 @@ def read_tail_in_python(state: AppendState, offset: int, end: int, max_bytes: in
         return None
     position, base_offset = found
     records = memoryview(chunk)[position : position + max_bytes]
-    size, _, next_offset, _, empty = sound_run_in_python(records, _RULES(base_offset, end, 0, segment.room_epoch))
+    size, _, next_offset, _, empty = run_in(records, _RULES(base_offset, end, 0, segment.room_epoch))
     return bytes(records[:size]) if size and next_offset == end and not empty else None
 
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import errno
+import fcntl
+import os
 import signal
 import subprocess
 import sys
@@ -11,11 +13,11 @@ from contextlib import closing
 import psutil
 import pytest
 
-from raftkafka.adapters.disk import device_sync
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.kafka_scripts import server_stop
 from raftkafka.model import topics
 from raftkafka.testing import BlockingCluster
+from tests.support.device_sync import uncompiled_device_sync
 
 
 @pytest.mark.parametrize(
@@ -35,12 +37,12 @@ def test_fsync_replaces_an_unsupported_full_sync_but_not_a_failed_one(monkeypatc
         if error:
             raise OSError(error, "refused")
 
-    monkeypatch.setattr(device_sync, "_FULL_SYNC", 51)
-    monkeypatch.setattr(device_sync, "_HAS_DATA_SYNC", False)
-    monkeypatch.setattr(device_sync.fcntl, "fcntl", full_sync)
-    monkeypatch.setattr(device_sync.os, "fsync", lambda descriptor: calls.append("fsync"))
+    monkeypatch.setattr(fcntl, "F_FULLFSYNC", 51, raising=False)
+    monkeypatch.setattr(fcntl, "fcntl", full_sync)
+    monkeypatch.delattr(os, "fdatasync", raising=False)
+    monkeypatch.setattr(os, "fsync", lambda descriptor: calls.append("fsync"))
     try:
-        device_sync.sync_content(7)
+        uncompiled_device_sync().sync_content(7)
     except OSError:
         calls.append("raised")
     assert calls == expected

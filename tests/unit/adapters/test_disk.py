@@ -17,8 +17,15 @@ from raftkafka.adapters.disk import sync_threads
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.model.errors import DiskFullError, StartupError, StorageError, SyncFailedError, UnreadableError
+from tests.support.device_sync import uncompiled_device_sync
 from tests.support.forks import in_child
 from tests.support.waiting import eventually
+
+
+def replace_fdatasync(monkeypatch, function):
+    """This holds for the syncs of new files."""
+    monkeypatch.setattr(sync_threads, "SyncTable", uncompiled_device_sync().SyncTable)
+    monkeypatch.setattr(os, "fdatasync", function)
 
 
 @pytest.fixture
@@ -286,7 +293,7 @@ def test_a_failing_device_is_a_storage_error(disk, root, monkeypatch):
     with pytest.raises(StorageError, match="Input/output error") as raised:
         file.append([b"x"])
     assert not isinstance(raised.value, DiskFullError)
-    monkeypatch.setattr(module.os, "fdatasync", failing)
+    replace_fdatasync(monkeypatch, failing)
     with pytest.raises(SyncFailedError, match="cannot fsync"):
         asyncio.run(sync(disk, file))
     file.close()
@@ -299,11 +306,11 @@ def test_a_sync_that_meets_a_full_disk_has_failed(disk, root, monkeypatch):
         raise OSError(errno.ENOSPC, "No space left on device")
 
     file = disk.open(f"{root}/f", create=True)
-    monkeypatch.setattr(module.os, "fdatasync", full)
+    replace_fdatasync(monkeypatch, full)
     with pytest.raises(SyncFailedError):
         asyncio.run(sync(disk, file))
     file.close()
-    monkeypatch.setattr(module.os, "fsync", full)
+    monkeypatch.setattr(module, "sync_fully", full)
     with pytest.raises(SyncFailedError):
         disk.sync_dir(root)
 
@@ -319,7 +326,7 @@ async def test_a_file_that_somebody_removed_cannot_be_synced(disk, root):
 
 async def test_a_file_that_we_remove_while_it_is_synced_is_no_failure(disk, root, monkeypatch):
     syncing, removed = threading.Event(), threading.Event()
-    monkeypatch.setattr(module.os, "fdatasync", lambda fd: (syncing.set(), removed.wait(10)))
+    replace_fdatasync(monkeypatch, lambda fd: syncing.set() or removed.wait(10))
     file = disk.open(f"{root}/file", create=True)
     sync = asyncio.ensure_future(disk.sync([file]))
     await eventually(syncing.is_set)
@@ -332,7 +339,7 @@ async def test_a_file_that_we_remove_while_it_is_synced_is_no_failure(disk, root
 async def test_a_file_that_we_replace_and_then_close_while_it_is_synced_is_no_failure(disk, root, monkeypatch):
     """The thread looks at the file between the two steps, which are one turn of the loop."""
     replaced, seen = threading.Event(), threading.Event()
-    monkeypatch.setattr(sync_threads, "sync_content", lambda fd: replaced.wait(10))
+    replace_fdatasync(monkeypatch, lambda fd: replaced.wait(10))
     file = disk.open(f"{root}/file", create=True)
     sync = disk.sync([file])
     disk.write_atomic(file.path, b"new")
@@ -345,8 +352,8 @@ async def test_a_file_that_we_replace_and_then_close_while_it_is_synced_is_no_fa
 
 async def test_a_sync_covers_files_and_new_names(disk, root, monkeypatch):
     synced = []
-    fsync = os.fsync
-    monkeypatch.setattr(module.os, "fsync", lambda fd: (synced.append(os.readlink(f"/proc/self/fd/{fd}")), fsync(fd)))
+    fsync = module.sync_fully
+    monkeypatch.setattr(module, "sync_fully", lambda fd: (synced.append(os.readlink(f"/proc/self/fd/{fd}")), fsync(fd)))
     disk.make_dir(f"{root}/a/b")
     first = disk.open(f"{root}/a/b/f", create=True)
     first.append([b"x"])
@@ -407,7 +414,7 @@ async def test_a_failed_sync_is_told_even_to_a_cancelled_caller(disk, root, monk
     def failing(*_):
         raise OSError(5, "Input/output error")
 
-    monkeypatch.setattr(module.os, "fdatasync", failing)
+    replace_fdatasync(monkeypatch, failing)
     file = disk.open(f"{root}/f", create=True)
     task = asyncio.ensure_future(sync(disk, file))
     await asyncio.sleep(0)

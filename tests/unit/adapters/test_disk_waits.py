@@ -8,17 +8,18 @@ import threading
 
 import pytest
 
-from raftkafka.adapters.disk import os_disk, sync_threads
-from raftkafka.storage.read import runs
+from raftkafka.adapters.disk import os_disk, run_reading, sync_threads
+from raftkafka.compiled import system
+from tests.support.device_sync import uncompiled_device_sync
 from tests.support.waiting import eventually
 
 CALLS = {
-    "sync": (sync_threads, "sync_content", lambda disk, file: disk.sync([file])),
+    "sync": (system, "sync_data", lambda disk, file: disk.sync([file])),
     "sync_names": (os_disk, "sync_fully", lambda disk, file: disk.sync_names(os.path.dirname(file.path))),
     "replace": (os_disk, "sync_fully", lambda disk, file: disk.replace(file.path, b"new")),
     "rename": (os, "rename", lambda disk, file: disk.replace(file.path, b"new")),
     "read_cold": (os, "pread", lambda disk, file: disk.read_cold(file, 0, 1)),
-    "read_runs": (os, "pread", lambda disk, file: disk.read_runs([(file, 0, 1, b"")])),
+    "read_runs": (run_reading, "_read", lambda disk, file: disk.read_runs([(file, 0, 100, bytes(32))])),
 }
 
 
@@ -32,16 +33,15 @@ async def test_calls_that_hang_are_listed_and_hold_up_only_their_directory(tmp_p
     real, answers, entered = getattr(module, function), threading.Event(), []
     threads = 2 if name == "sync" else 1
 
-    def hanging(*arguments):
+    def hanging(*arguments, **options):
         entered.append(arguments)
         answers.wait()
-        return real(*arguments)
+        return real(*arguments, **options)
 
     async def are_all_threads_held() -> bool:
         return len(entered) == threads
 
-    monkeypatch.setattr(runs, "IS_COMPILED", False)
-    monkeypatch.setattr(runs, "verified", lambda chunk, rules: ((0, 0, 0, 0), chunk))
+    monkeypatch.setattr(sync_threads, "SyncTable", uncompiled_device_sync().SyncTable)
     monkeypatch.setattr(module, function, hanging)
     held = asyncio.gather(*[call(disk, file) for file in files[1:]])
     try:

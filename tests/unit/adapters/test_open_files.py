@@ -198,7 +198,7 @@ async def test_unsent_records_leave_descriptors_for_other_files(disk, tmp_path):
             reads = await disk.read_runs([(files[at], 0, len(batch), rules)], as_regions=True)
             unsent += [records for _, records in reads]
         assert list(map(len, unsent)) == [len(batch)] * len(files)
-        assert list(map(type, unsent)).count(FileRegion) == runs.IS_COMPILED
+        assert list(map(type, unsent)).count(FileRegion) == 1
 
 
 async def test_files_open_again_once_the_held_ones_are_let_go(disk, tmp_path):

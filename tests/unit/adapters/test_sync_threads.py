@@ -9,17 +9,19 @@ import os
 import signal
 import sys
 import threading
+from contextlib import closing
 from unittest.mock import Mock
 
 import pytest
 
-from raftkafka.adapters.disk import sync_threads
+from raftkafka.adapters.disk import sync_queue, sync_threads
 from raftkafka.adapters.disk.sync_threads import SyncThreads, ThreadWork
+from raftkafka.adapters.workers.threads import Workers
+from raftkafka.compiled import system
 from raftkafka.model.errors import SyncFailedError, UnreadableError
+from tests.support.device_sync import uncompiled_device_sync
 from tests.support.forks import in_child
 from tests.support.waiting import eventually
-
-needs_compiler = pytest.mark.skipif(not sync_threads.IS_COMPILED, reason="no compiler was there")
 
 
 def awaitable(begin, told) -> ThreadWork:
@@ -44,7 +46,7 @@ def sync(threads, files, told=lambda _: None) -> ThreadWork:
 
 @pytest.fixture
 def threads():
-    threads = SyncThreads(2)
+    threads = Workers(2, "test")
     yield threads
     threads.close()
 
@@ -91,7 +93,7 @@ async def test_a_failure_goes_to_both_and_the_thread_lives_on(threads):
 
 
 async def test_closing_waits_for_what_was_begun():
-    threads = SyncThreads(1)
+    threads = Workers(1, "test")
     ended: list[int] = []
     work = [run(threads, lambda number=number: ended.append(number)) for number in range(3)]
     threads.close()
@@ -105,12 +107,14 @@ async def test_work_cannot_be_called_back(threads):
     await work
 
 
-# Syncs by Python threads and by native threads that run without the GIL
+# Syncs through the queue, and through the workers
 
 
-@pytest.fixture(params=["python", pytest.param("compiled", marks=needs_compiler)])
-def syncs(request):
-    threads = SyncThreads(2, compiled=request.param == "compiled")
+@pytest.fixture(params=["queue", "workers"])
+def syncs(request, monkeypatch):
+    if request.param == "workers":
+        monkeypatch.setattr(sync_threads, "FILES_MAX", 0)
+    threads = SyncThreads(2)
     yield threads
     threads.close()
 
@@ -201,7 +205,7 @@ async def test_closing_finishes_what_was_begun_and_tells(syncs, files):
     syncs.close()
     await asyncio.gather(*work)
     assert ended == [None] * 20
-    await sync(syncs, files, ended.append)  # runs on a Python thread: the native threads are gone
+    await sync(syncs, files, ended.append)  # the queue is gone
     assert len(ended) == 21
 
 
@@ -217,7 +221,6 @@ def test_another_loop_may_take_over(syncs, files):
 
 
 @pytest.mark.long
-@needs_compiler
 async def test_nothing_is_kept_of_a_sync_that_has_ended(files):
     threads = SyncThreads(1)
     then = Mock()
@@ -233,16 +236,58 @@ async def test_nothing_is_kept_of_a_sync_that_has_ended(files):
     assert sys.getrefcount(then) == before
 
 
-@needs_compiler
-def test_threads_without_the_lock_take_nothing_but_descriptors():
-    for wrong in (["1"], [1 << 40], [-1]):
-        with pytest.raises((TypeError, OverflowError)):
-            sync_threads._syncs.prepare(wrong)
+def test_the_number_of_threads_is_checked():
     with pytest.raises(ValueError, match="threads is between"):
         SyncThreads(0)
 
 
-@needs_compiler
+@pytest.mark.parametrize("count", [0, sync_queue.FILES_MAX, sync_queue.FILES_MAX + 1])
+async def test_the_last_of_any_number_of_files_is_synced(files, count):
+    with closing(SyncThreads(1)) as threads, pytest.raises(SyncFailedError, match="nothing"):
+        await sync(threads, [*files[:1] * (count - 1), (1 << 20, Named("nothing"))])
+
+
+@pytest.fixture
+def replaceable_calls(monkeypatch):
+    for module in (sync_queue, sync_threads):
+        monkeypatch.setattr(module, "SyncTable", uncompiled_device_sync().SyncTable)
+
+
+@pytest.mark.parametrize("error", [errno.EIO, errno.ENOSPC, errno.EDQUOT, errno.ESPIPE])
+async def test_a_write_that_fails_at_its_start_fails_the_sync(replaceable_calls, syncs, files, monkeypatch, error):
+    """The kernel reports a failed write once, so the sync after it could succeed."""
+    monkeypatch.setattr(system, "start_writing", lambda descriptor: -error * (descriptor == files[1][0]))
+    if error == errno.ESPIPE:  # the file system lacks the call
+        await sync(syncs, files)
+    else:
+        with pytest.raises(SyncFailedError, match=f"cannot fsync file 1: {os.strerror(error)}"):
+            await sync(syncs, files)
+
+
+async def test_the_file_whose_sync_hangs_is_listed(replaceable_calls, syncs, files, monkeypatch):
+    hangs, answers = threading.Event(), threading.Event()
+    monkeypatch.setattr(os, "fdatasync", lambda fd: fd == files[1][0] and (hangs.set() or answers.wait(10)))
+    work = sync(syncs, files)
+    await eventually(hangs.is_set)
+    waits = syncs.waits()
+    assert [each.path for each in waits] == ["file 1"]
+    assert syncs.waits() == waits
+    answers.set()
+    await work
+    assert syncs.waits() == []
+
+
+async def test_idle_threads_end_except_the_last():
+    others, ended = set(threading.enumerate()), []
+    with closing(sync_queue.SyncQueue(4, idle_s=0.001)) as queue:
+        for _ in range(3):
+            ended.clear()
+            for _ in range(8):
+                queue.submit(Mock(descriptors=[], end=lambda *outcome: ended.append(outcome)))
+            await eventually(lambda: len(ended) == 8 and len(set(threading.enumerate()) - others) == 1)
+    assert set(threading.enumerate()) <= others
+
+
 async def test_signals_are_left_to_the_main_thread(files):
     heard: list[int] = []
     threads = SyncThreads(1)
@@ -255,12 +300,11 @@ async def test_signals_are_left_to_the_main_thread(files):
     threads.close()
 
 
-@needs_compiler
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 async def test_a_fork_does_not_wait_for_threads_that_it_does_not_have(files):
     threads = SyncThreads(1)
     await sync(threads, files)
-    inherited = [threads._syncs]
+    inherited = [threads._queue]
     assert inherited[0] is not None
     child = os.fork()
     if child == 0:
@@ -295,7 +339,7 @@ async def test_a_fault_of_who_hears_of_one_keeps_nobody_else_from_hearing(syncs,
 @pytest.mark.parametrize("forking", ["loop", "thread"])
 async def test_a_forked_child_ends_and_the_parent_goes_on(syncs, files, forking):
     await sync(syncs, files)
-    await run(syncs, lambda: None)
+    await run(syncs._workers, lambda: None)
 
     def close() -> int:
         syncs.close()
@@ -308,13 +352,13 @@ async def test_a_forked_child_ends_and_the_parent_goes_on(syncs, files, forking)
         assert await asyncio.to_thread(in_child, close) == 0
     async with asyncio.timeout(20):
         await sync(syncs, files)
-        await run(syncs, lambda: None)
+        await run(syncs._workers, lambda: None)
 
 
 @pytest.mark.long
 async def test_a_forked_child_syncs_with_threads_of_its_own(syncs, files):
     free = threading.Event()
-    under_way = [run(syncs, lambda: free.wait(30)) for _ in range(2)]  # all of the parent's threads
+    under_way = [run(syncs._workers, lambda: free.wait(30)) for _ in range(2)]  # all of the parent's threads
     under_way.append(sync(syncs, files))
 
     def work() -> int:
@@ -322,7 +366,7 @@ async def test_a_forked_child_syncs_with_threads_of_its_own(syncs, files):
 
         async def both() -> None:
             await sync(syncs, files, told.append)
-            await run(syncs, lambda: None, told.append)
+            await run(syncs._workers, lambda: None, told.append)
 
         asyncio.run(both())
         syncs.close()

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import os
-import select
 import threading
 
 import pytest
 
-from raftkafka.adapters.disk import sync_threads
 from raftkafka.adapters.system.thread_pool import ThreadPool
 from tests.support.waiting import PATIENCE_S, eventually
 
@@ -65,19 +62,3 @@ def test_a_refused_thread_fails_a_job_only_if_there_is_no_other(monkeypatch):
         assert second.result(PATIENCE_S) == 7
         with pytest.raises(RuntimeError, match="new thread"):
             empty.submit(int)
-
-
-@pytest.mark.long
-@pytest.mark.skipif(not sync_threads.IS_COMPILED, reason="needs the compiled modules")
-async def test_compiled_threads_end_except_the_last():
-    others = set(os.listdir("/proc/self/task"))
-    threads, poller = sync_threads.Threads(4, idle_ms=1), select.poll()
-    poller.register(threads, select.POLLIN)
-    for _ in range(10):
-        for number in range(8):
-            threads.submit(sync_threads._syncs.prepare([]), number)
-        ended = []
-        while len(ended) < 8 and poller.poll(PATIENCE_S * 1_000):
-            ended += threads.collect()
-        assert sorted(ended) == list(range(8))
-        await eventually(lambda: len(set(os.listdir("/proc/self/task")) - others) == 1, "one thread is left")

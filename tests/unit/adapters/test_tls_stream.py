@@ -1,4 +1,4 @@
-"""Both implementations of a TLS stream give the same bytes and the same end, against a client in the same thread."""
+"""A TLS stream passes on exactly the bytes that were sealed, against a client in the same thread."""
 
 import select
 import socket
@@ -8,14 +8,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftkafka.adapters.tls import stream as tls_stream
 from raftkafka.adapters.tls.listener import ListenerTls
+from raftkafka.adapters.tls.stream import SslStream
 from raftkafka.settings.tls import TlsSettings
 from tests.support.example_counts import examples
 from tests.support.security.certificates import certify
 from tests.support.security.tls_streams import CONTENT, Client, connected, received
 
-OPENERS = [tls_stream.PythonStream, tls_stream.open_stream]
 SIZES = st.lists(st.sampled_from([1, 100, 1_024, 16_383, 16_384, 16_385, 70_000]), min_size=1, max_size=8)
 VERSIONS = st.sampled_from([ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 
@@ -25,15 +24,14 @@ def context():
     return ListenerTls("SSL", TlsSettings(keystore=certify("kafka-1").keystore)).server_context()
 
 
-@pytest.mark.parametrize("opener", OPENERS)
-def test_a_client_may_close_right_after_its_handshake(context, opener):
+def test_a_client_may_close_right_after_its_handshake(context):
     """The first session ticket provokes a reset, so a separate write of the second one would fail."""
     with socket.create_server(("127.0.0.1", 0)) as listening:
         theirs = socket.create_connection(listening.getsockname())
         ours, _ = listening.accept()
     with ours, theirs:
         ours.setblocking(False)
-        stream, client = opener(ours, context), Client(theirs, ssl.TLSVersion.TLSv1_3)
+        stream, client = SslStream(ours, context), Client(theirs, ssl.TLSVersion.TLSv1_3)
         while not client.shake_hands():
             theirs.sendall(client.outgoing.read())
             select.select([ours], [], [])
@@ -55,27 +53,23 @@ def test_a_client_may_close_right_after_its_handshake(context, opener):
 @given(
     VERSIONS, SIZES, st.sampled_from([999, 16_384, 1 << 20]), st.sampled_from(["flip", "cut", "none"]), st.floats(0, 1)
 )
-def test_both_receive_the_same(context, version, sizes, buffer_bytes, damage, where):
-    results = []
-    for opener in OPENERS:
-        with connected(opener, context, version) as (stream, client):
-            sealed = bytearray(b"".join(client.seal(CONTENT[:size]) for size in sizes))
-            at = int(where * (len(sealed) - 1))
-            if damage == "flip":
-                sealed[at] ^= 0x40
-            results.append(received(stream, client, sealed[: at + 1] if damage == "cut" else sealed, buffer_bytes))
+def test_damage_ends_the_stream_after_the_sound_bytes(context, version, sizes, buffer_bytes, damage, where):
+    with connected(SslStream, context, version) as (stream, client):
+        sealed = bytearray(b"".join(client.seal(CONTENT[:size]) for size in sizes))
+        at = int(where * (len(sealed) - 1))
+        if damage == "flip":
+            sealed[at] ^= 0x40
+        plain, has_ended = received(stream, client, sealed[: at + 1] if damage == "cut" else sealed, buffer_bytes)
     whole = b"".join(CONTENT[:size] for size in sizes)
-    assert results[0] == results[1]
-    assert whole.startswith(results[0][0])
-    assert damage != "none" or results[0] == (whole, True)
-    assert damage != "flip" or results[0][0] != whole
+    assert whole.startswith(plain)
+    assert damage != "none" or (plain, has_ended) == (whole, True)
+    assert damage != "flip" or plain != whole
 
 
-@pytest.mark.parametrize("opener", OPENERS)
 @settings(max_examples=examples(100), deadline=None)
 @given(VERSIONS, SIZES)
-def test_each_byte_is_sent_once_whatever_the_next_call_offers(context, opener, version, sizes):
-    with connected(opener, context, version) as (stream, client):
+def test_each_byte_is_sent_once_whatever_the_next_call_offers(context, version, sizes):
+    with connected(SslStream, context, version) as (stream, client):
         sent, arrived = 0, b""
         for size in sizes:
             sent += stream.send(CONTENT[sent : sent + 100_000])
@@ -86,9 +80,8 @@ def test_each_byte_is_sent_once_whatever_the_next_call_offers(context, opener, v
         assert CONTENT.startswith(arrived)
 
 
-@pytest.mark.parametrize("opener", OPENERS)
-def test_one_call_takes_only_some_of_many_small_records(context, opener):
-    with connected(opener, context) as (stream, client):
+def test_one_call_takes_only_some_of_many_small_records(context):
+    with connected(SslStream, context) as (stream, client):
         sealed = b"".join(client.seal(b"x") for _ in range(6_000))
         offered = len(sealed) - len(client.offer(sealed))
         buffer = memoryview(bytearray(1 << 20))

@@ -1,4 +1,4 @@
-"""The threads for compiled jobs belong to one event loop and one process."""
+"""The sender's threads belong to one event loop and one process."""
 
 from __future__ import annotations
 
@@ -7,14 +7,17 @@ import gc
 import os
 import resource
 import socket
+import threading
+import time
 import warnings
 
 import pytest
 import uvloop
 
 from raftkafka.adapters.workers.sender import SENDER
+from tests.support.waiting import PATIENCE_S
 
-pytestmark = pytest.mark.skipif(SENDER is None, reason="the workers are not compiled")
+pytestmark = pytest.mark.skipif(SENDER is None, reason="the sender needs epoll")
 
 
 async def sent(content):
@@ -22,7 +25,7 @@ async def sent(content):
     one, other = socket.socketpair()
     with one, other:
         ended = loop.create_future()
-        SENDER(one.fileno(), [content], lambda *outcome: ended.set_result(outcome))
+        SENDER(one, [content], lambda *outcome: ended.set_result(outcome))
         assert await asyncio.wait_for(ended, 10) == (0, None)
         return other.recv(100)
 
@@ -36,14 +39,20 @@ def test_closing_the_loop_stops_the_threads_and_drops_the_jobs_that_wait(new_loo
     content = bytearray(8 << 20)
 
     async def leave_a_job():
-        SENDER(one.fileno(), [content], lambda *outcome: None)
+        SENDER(one, [memoryview(content)], lambda *outcome: None)
         assert await sent(b"a") == b"a"
 
+    others = set(threading.enumerate())
     with one, other:
         with asyncio.Runner(loop_factory=new_loop) as runner:
             runner.run(leave_a_job())
             with pytest.raises(BufferError):
                 content.clear()
+        deadline = time.monotonic() + PATIENCE_S
+        while started := set(threading.enumerate()) - others:
+            assert time.monotonic() < deadline
+            gc.collect()
+            started.pop().join(0.1)
         gc.collect()
         content.clear()  # the job has released it
 
@@ -55,7 +64,7 @@ async def test_a_job_takes_no_descriptor():
         ended, limits = asyncio.get_running_loop().create_future(), resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (0, limits[1]))
         try:
-            SENDER(one.fileno(), [b"a"], lambda *outcome: ended.set_result(outcome))
+            SENDER(one, [b"a"], lambda *outcome: ended.set_result(outcome))
         finally:
             resource.setrlimit(resource.RLIMIT_NOFILE, limits)
         assert await ended == (0, None)
@@ -67,7 +76,7 @@ async def test_a_forked_child_has_threads_of_its_own_and_leaves_the_sockets_of_i
         one.setblocking(False)
         other.setblocking(False)
         size = 8 << 20
-        SENDER(one.fileno(), [bytes(size)], lambda *outcome: None)
+        SENDER(one, [bytes(size)], lambda *outcome: None)
         with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # about forking with threads
             child = os.fork()
         if not child:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import errno
 import gc
-import math
 import os
 import random
 import socket
@@ -18,8 +17,8 @@ import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.tls.listener import ListenerTls
-from raftkafka.adapters.workers.sender import SENDER
-from raftkafka.adapters.workers.threads import THREADS_MAX, workers
+from raftkafka.adapters.workers.sender import SENDER, senders
+from raftkafka.adapters.workers.threads import THREADS_MAX
 from raftkafka.broker.fetch.memory import FetchMemory, Reservation
 from raftkafka.listeners.clients import outlet
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
@@ -27,13 +26,12 @@ from raftkafka.model.errors import StorageError
 from raftkafka.model.file_region import TRUSTED_S, FileRegion
 from raftkafka.record.build import encode_values
 from raftkafka.settings.tls import TlsSettings
-from raftkafka.sockets.transport import EncryptedSocket
 from raftkafka.wire.session import PREFACE, ClientSession
 from tests.support.example_counts import examples
 from tests.support.security.certificates import certify
 from tests.support.waiting import eventually
 
-pytestmark = pytest.mark.skipif(SENDER is None, reason="the sender is not compiled")
+pytestmark = pytest.mark.skipif(SENDER is None, reason="the sender needs epoll")
 
 BATCHES = [
     bytes(encode_values([random.Random(offset).randbytes(100_000)], timestamp_ms=1, base_offset=offset))
@@ -109,22 +107,6 @@ async def scene(tmp_path):
     await asyncio.sleep(0)
     scene.file.close()
     disk.close()
-
-
-@pytest.fixture
-async def ask_with_tls(serve, scene):
-    server = await serve(scene.dispatch, tls=ListenerTls("SSL", TlsSettings(keystore=certify("kafka-1").keystore)))
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
-    await frame_of((await scene.ask(server, [b""], tls=tls))[0])
-    if not scene.context.takes_regions:
-        assert scene.connections[0]._transport._stream.cipher is None
-        pytest.skip("the cipher is not compiled")
-
-    async def ask(*answers):
-        return (await scene.ask(server, *answers, tls=tls))[0]
-
-    return ask
 
 
 async def size_of(reader):
@@ -215,7 +197,7 @@ async def test_a_slow_reader_keeps_its_memory_and_counts_as_moving(serve, scene,
 @pytest.mark.long
 async def test_an_end_in_the_middle_of_a_region_releases_everything(serve, scene, end):
     server = await serve(scene.dispatch)
-    workers()
+    senders()
     (await asyncio.get_running_loop().create_server(asyncio.Protocol, "127.0.0.1", 0)).close()  # libuv keeps a spare
     gc.collect()  # the garbage of earlier tests may hold descriptors
     before = descriptors()
@@ -255,15 +237,12 @@ async def test_closing_waits_for_the_sender(serve, scene):
     assert len(await reader.read()) == size - size // 2
 
 
-@pytest.mark.long
-async def test_the_sender_refuses_what_is_neither_a_buffer_nor_a_region():
+async def test_a_fault_in_the_thread_ends_the_sending():
+    ended = asyncio.get_running_loop().create_future()
     one, other = socket.socketpair()
     with one, other:
-        gc.collect()
-        before = descriptors()
-        with pytest.raises(TypeError):
-            SENDER(one.fileno(), [b"a", "b"], print)
-        assert descriptors() == before
+        SENDER(one, [b"a", "b"], lambda _, failure: ended.set_result(failure))
+        assert isinstance(await ended, TypeError)
 
 
 @pytest.mark.long
@@ -306,50 +285,13 @@ async def test_a_region_without_a_thread_ends_the_connection(serve, scene, caplo
     await eventually(lambda: scene.used_bytes == 0, timeout_s=10)
 
 
-async def test_a_region_is_never_sent_past_a_cipher(scene):
-    encrypted = EncryptedSocket(-1)
-    encrypted.cipher = None
-    with pytest.raises(OSError, match="not supported"):
-        SENDER(encrypted, [scene.region()], print)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("seed", range(examples(20)))
-async def test_regions_of_any_size_are_encrypted_from_their_file(scene, ask_with_tls, monkeypatch, seed):
-    chance, start = random.Random(seed), len(CONTENT)
-    sizes = [chance.choice([1, 20_000, 400_000, 1_048_500, 2_500_000]) for _ in range(12)]
-    batches = [
-        bytes(encode_values([chance.randbytes(size)], timestamp_ms=1, base_offset=at)) for at, size in enumerate(sizes)
-    ]
-    scene.file.append(batches)
-    parts, expected = [], b""
-    for _ in range(6):
-        first, stop = sorted(chance.sample(range(len(batches) + 1), 2))
-        position, records = start + sum(map(len, batches[:first])), b"".join(batches[first:stop])
-        rules, between = struct.pack("=4q", first, 99, 0, EPOCH), chance.randbytes(chance.choice([0, 30, 40_000]))
-        parts += [FileRegion(scene.disk, scene.file, position, len(records), rules, verified_at=math.inf), between]
-        expected += records + between
-    monkeypatch.delattr(OsDisk, "read_runs")  # nothing falls back to memory
-    assert (await frame_of(await ask_with_tls(parts))).endswith(expected)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("change", ["damaged", "truncated"])
-async def test_a_trusted_region_that_has_changed_is_not_encrypted(scene, ask_with_tls, caplog, change):
-    region = scene.region(age_s=-3_600)
-    scene.file.truncate(len(CONTENT) - len(BATCHES[-1]) if change == "truncated" else len(CONTENT))
-    scene.path.write_bytes(CONTENT if change == "truncated" else CONTENT[:-1] + bytes([CONTENT[-1] ^ 1]))
-    reader = await ask_with_tls([region])
-    assert BATCHES[-1][:100] not in await reader.read()
-    assert f"{scene.path} was {change} before its records were sent" in caplog.text
-
-
-@pytest.mark.long
-async def test_regions_that_expire_within_an_encrypted_record_continue_from_memory(scene, ask_with_tls):
-    reader = await ask_with_tls(scene.regions())
-    size = await size_of(reader)
-    await asyncio.sleep(TRUSTED_S)
-    assert (await reader.readexactly(size)).endswith(CONTENT * BEYOND_BUFFERS)
+async def test_with_tls_the_transport_sends_everything_and_takes_no_region(serve, scene):
+    server = await serve(scene.dispatch, tls=ListenerTls("SSL", TlsSettings(keystore=certify("kafka-1").keystore)))
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+    reader, _ = await scene.ask(server, [CONTENT] * BEYOND_BUFFERS, tls=tls)
+    assert (await frame_of(reader)).endswith(CONTENT * BEYOND_BUFFERS)
+    assert not scene.context.takes_regions
 
 
 async def test_a_file_that_another_process_has_shortened_ends_the_connection(serve, scene):
@@ -369,7 +311,7 @@ async def test_an_error_of_the_file_is_reported_with_its_path(tmp_path):
     ours, theirs = socket.socketpair()
     with ours, theirs:
         ours.setblocking(False)
-        SENDER(ours.fileno(), [region], lambda _, failure: failure and ended.set_result(failure))
+        SENDER(ours, [region], lambda _, failure: failure and ended.set_result(failure))
         failure = await ended
     scene.file.close()
     disk.close()

@@ -69,8 +69,6 @@ class Socket:
 
 
 class AnyCertificate:
-    suits_workers = False
-
     def principal_of(self, transport):
         return "alice"
 

@@ -7,7 +7,7 @@ import pytest
 from raftkafka.offline.repair_plan import RepairPlan
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.storage.batches import walk
-from raftkafka.storage.read.runs import rules_of, sound_run_in_python
+from raftkafka.storage.read.runs import rules_of, run_in
 from tests.unit.offline.damaged_logs import EPOCHS, flipped, log_of
 
 
@@ -19,7 +19,7 @@ def given_up(batches, damaged, *, knows_epochs=True):
     plan.add(content, 0, end, is_last=True)
     for edit in sorted(plan.edits[0], reverse=True):
         content[edit.start : edit.end] = edit.content
-    size, _, reached, *_ = sound_run_in_python(content, rules_of(0, end, end * is_sparse, EPOCHS))
+    size, _, reached, *_ = run_in(content, rules_of(0, end, end * is_sparse, EPOCHS))
     assert (size, reached) == (len(content), end)
     named = {offset for each in (*plan.lost, *plan.undecided) for offset in each}
     kept = [content[each.position :][: each.size] for each in walk(content) if each.size > HEADER_BYTES]

@@ -11,7 +11,6 @@ import struct
 
 import pytest
 
-from raftkafka.adapters.tls import stream as tls_stream
 from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.adapters.workers.sender import SENDER
 from raftkafka.settings.tls import TlsSettings
@@ -26,19 +25,15 @@ from tests.unit.sockets.blocking_client import PATIENCE_S, dial, read
 CONTENT = random.Random(1).randbytes(6 << 20)
 
 
-@pytest.fixture(autouse=True, params=["python", "compiled", "plaintext", "plaintext without epoll"])
-def is_compiled(request, monkeypatch):
-    monkeypatch.setattr(Server, "has_tls", not request.param.startswith("plaintext"))
+@pytest.fixture(autouse=True, params=["tls", "plaintext", "plaintext without epoll"])
+def kind(request, monkeypatch):
+    monkeypatch.setattr(Server, "has_tls", request.param == "tls")
     if request.param.endswith("without epoll"):
         monkeypatch.setattr(accepted, "new_poller", LoopPoller)
-    if request.param == "compiled" and not tls_stream.IS_COMPILED:
-        pytest.skip("TLS is not compiled")
-    monkeypatch.setattr(tls_stream, "IS_COMPILED", request.param == "compiled")
-    return tls_stream.IS_COMPILED
 
 
-with_tls = pytest.mark.parametrize("is_compiled", ["python", "compiled"], indirect=True)
-with_workers = pytest.mark.parametrize("is_compiled", ["compiled"], indirect=True)
+with_tls = pytest.mark.parametrize("kind", ["tls"], indirect=True)
+with_workers = pytest.mark.parametrize("kind", ["plaintext"] if SENDER else [], indirect=True)
 
 
 class Server(asyncio.BufferedProtocol):
@@ -310,23 +305,20 @@ def sending(server, parts):
     return ended
 
 
-@pytest.mark.skipif(SENDER is None, reason="the workers are not compiled")
-@pytest.mark.parametrize("is_compiled", ["python"], indirect=True)
-async def test_no_job_takes_a_socket_whose_cipher_is_not_compiled():
+@with_tls
+async def test_a_socket_with_tls_is_not_lent():
     async with connected() as (server, _):
-        with pytest.raises(OSError, match="not supported"):
-            sending(server, [b"secret"])
-        server.transport.accepted.take_back()
+        with pytest.raises(OSError, match="plain bytes"):
+            server.transport.lend()
 
 
 @pytest.mark.long
 @with_workers
-@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 @pytest.mark.parametrize("seed", range(2))
-async def test_a_job_sends_while_the_loop_receives(version, seed):
+async def test_a_job_sends_while_the_loop_receives(seed):
     chance, content = random.Random(seed), CONTENT[: 2 << 20]
     cuts = sorted(chance.sample(range(len(content)), 300))
-    async with connected(version=version) as (server, client):
+    async with connected() as (server, client):
         shrink(server)
 
         def echo():

@@ -1,4 +1,4 @@
-"""The compiled verification of runs gives the results of the Python one, in memory and from a file."""
+"""The verification of runs finds what the log's author has put there, in memory and from a file."""
 
 from __future__ import annotations
 
@@ -16,11 +16,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.adapters.disk.os_disk import OsDisk
+from raftkafka.adapters.disk.run_loop import StretchRead, read_all
 from raftkafka.replica.epochs import EpochHistory
-from raftkafka.storage.read.runs import IS_COMPILED, rules_of, sound_run_in_python
+from raftkafka.storage.read.runs import DAMAGED, RunCheck, rules_of, run_in
 from tests.support.example_counts import examples
-
-_runs = pytest.importorskip("raftkafka.compiled.io._runs")
 
 PIECE_BYTES = 256 << 10
 NOISE = random.Random(1).randbytes(3 * PIECE_BYTES)
@@ -35,54 +34,91 @@ def batch(base, count, size):
 
 @st.composite
 def logs(draw):
-    """Batches with gaps and flipped bits, and rules that they may or may not meet."""
-    content, starts = bytearray(), []
+    """Batches with gaps and a damaged one, rules that they may or may not meet, and the run that they must give."""
+    shapes = draw(st.lists(st.tuples(st.sampled_from([0] * 7 + [3]), st.integers(1, 6), SIZES)))
     first = offset = draw(st.integers(0, 20))
-    for gap, count, size in draw(st.lists(st.tuples(st.sampled_from([0] * 7 + [3]), st.integers(1, 6), SIZES))):
-        starts.append(len(content))
-        content += batch(offset + gap, count, size)
-        offset += gap + count
-    if starts and draw(st.booleans()):
-        at = draw(st.integers(0, len(content) - 1) | st.sampled_from([each + n for each in starts for n in range(27)]))
-        content[at] ^= 1 << draw(st.integers(0, 7))
-    end = draw(st.just(offset) | st.integers(0, offset + 1))
-    gaps_below = draw(st.sampled_from([0, offset, max(0, offset - 1)]))
-    size = draw(st.just(len(content)) | st.integers(0, len(content)))
-    return bytes(content), size, rules_of(first, end, gaps_below, EPOCHS)
+    log_end = first + sum(gap + count for gap, count, _ in shapes)
+    end = draw(st.just(log_end) | st.integers(0, log_end + 1))
+    gaps_below = draw(st.sampled_from([0, log_end, max(0, log_end - 1)]))
+    total = sum(61 + size for _, _, size in shapes)
+    limit = draw(st.just(total) | st.integers(0, total))
+    damaged = draw(st.none() | st.integers(0, len(shapes)))
+    content, sound, following = bytearray(), [], None
+    for at, (gap, count, size) in enumerate(shapes):
+        room, base, offset = limit - len(content), offset + gap, offset + gap + count
+        content += batch(base, count, size)
+        content[-1] ^= at == damaged
+        reasons = [
+            (room < 61, 61),
+            (gap and offset > gaps_below, DAMAGED),
+            (room < 61 + size, 61 + size),
+            (at == damaged, DAMAGED),
+            (offset > end, 0),
+        ]
+        if following is None and (following := next((each for holds, each in reasons if holds), None)) is None:
+            sound.append((base, offset, 61 + size))
+    offsets, sizes = (sound[0][0], sound[-1][1]) if sound else (first, first), [size for _, _, size in sound]
+    run = sum(sizes), *offsets, 61 if following is None else following, sizes.count(61)
+    return bytes(content), limit, rules_of(first, end, gaps_below, EPOCHS), run
 
 
-@pytest.mark.long
-@settings(max_examples=examples(2000), deadline=None)
+@settings(max_examples=examples(300), deadline=None)
 @given(logs())
-def test_the_twins_agree(log):
-    content, size, rules = log
-    run = sound_run_in_python(content[:size], rules)
-    assert _runs.sound_run(memoryview(content)[:size], rules) == run
+def test_a_run_ends_before_the_first_batch_that_breaks_a_rule(log):
+    content, size, rules, run = log
+    assert run_in(memoryview(content)[:size], rules) == run
     with tempfile.TemporaryFile(buffering=0) as file:
         file.write(b"abc" + content)
-        read, expected = (file.fileno(), 3, size, rules), (run, content[: run[0]])
-        assert _runs.results(_runs.prepare((read,), True), True) == [expected]
-        unkept = None if run[4] else (run, b"")  # A region has no empty batches.
-        assert _runs.results(_runs.prepare((read, read), False), True) == [unkept] * 2
-        assert _runs.read_cached(read, False) in (unkept, None)
-        assert _runs.read_cached(read, True) in (expected, None)  # some file systems do not tell what is cached
+        kept, unkept = (run, content[: run[0]]), None if run[4] else (run, b"")  # A region has no empty batches.
+        scratch = bytearray(size)
+        for may_wait in (True, False):
+            reads = [StretchRead(file.fileno(), 3, size, rules, each) for each in (None, scratch, scratch)]
+            read_all(reads, may_wait)
+            if may_wait or not any(each.error for each in reads):  # some file systems do not tell what is cached
+                assert [each.take() for each in reads] == [kept, unkept, unkept]
 
 
-@pytest.mark.parametrize("sound_run", [sound_run_in_python, _runs.sound_run])
-def test_every_flipped_bit_ends_the_run(sound_run):
+def test_a_run_continues_in_the_next_window():
+    first, second, check = batch(11, 1, 5), batch(12, 2, 9), RunCheck()
+    check.begin_by_rules(rules_of(11, 14, 0, EPOCHS))
+    assert check.extend(b"ab" + first + second, 2, len(first + second) - 1) == len(first)
+    assert check.following == len(second)
+    assert check.extend(second, 0, len(second)) == len(second)
+    assert check.run() == (len(first + second), 11, 14, 61, 0)
+    check.begin(12, 14, 0, 2)
+    assert check.extend(second, 0, len(second)) == 0, "the epochs of the last run are forgotten"
+    for at, size in [(-1, 1), (0, -1), (1, len(second))]:
+        with pytest.raises(IndexError):
+            check.extend(second, at, size)
+
+
+@pytest.mark.parametrize(("base", "following"), [(2**63 - 1, DAMAGED), (-(2**63), DAMAGED), (2**63 - 3, 61)])
+def test_offsets_at_the_limits_do_not_overflow(base, following):
+    content = base.to_bytes(8, signed=True) + batch(30, 2, 5)[8:]
+    assert run_in(content, rules_of(30, 2**63 - 1, 2**63 - 1, EPOCHS))[3] == following
+
+
+async def test_more_stretches_than_python_can_nest_calls_are_read(tmp_path):
+    size = (tmp_path / "log").write_bytes(batch(0, 1, 5))
+    with closing(OsDisk()) as disk, closing(disk.open(str(tmp_path / "log"))) as file:
+        reads = await disk.read_runs([(file, 0, size, rules_of(0, 1, 0, EPOCHS))] * 1_100)
+    assert reads == [((size, 0, 1, 61, 0), batch(0, 1, 5))] * 1_100
+
+
+def test_every_flipped_bit_ends_the_run():
     first, second = batch(10, 2, 5), batch(12, 1, 9)
     rules = rules_of(10, 13, 0, EPOCHS)
-    assert sound_run(first + second, rules)[:3] == (len(first + second), 10, 13)
+    assert run_in(first + second, rules)[:3] == (len(first + second), 10, 13)
     for bit in range(8 * len(second)):
         damaged = bytearray(second)
         damaged[bit // 8] ^= 1 << bit % 8
-        assert sound_run(first + damaged, rules)[:3] == (len(first), 10, 12)
+        assert run_in(first + damaged, rules)[:3] == (len(first), 10, 12)
 
 
 def test_checksums_of_all_lengths():
     rules = rules_of(0, 1, 0, EPOCHS)
     for size in [*range(900), *range(12_200, 12_400)]:
-        assert _runs.sound_run(batch(0, 1, size), rules)[0] == 61 + size
+        assert run_in(batch(0, 1, size), rules)[0] == 61 + size
 
 
 async def test_each_stretch_reports_its_own_failure(tmp_path):
@@ -105,10 +141,9 @@ async def test_each_stretch_reports_its_own_failure(tmp_path):
 @pytest.mark.parametrize("rules", [b"", bytes(40), struct.pack("=4q", -1, 0, 0, 0), bytearray(32)])
 def test_malformed_rules_are_refused(rules):
     with pytest.raises(ValueError, match="malformed"):
-        _runs.sound_run(b"", rules)
+        run_in(b"", rules)
 
 
-@pytest.mark.skipif(not IS_COMPILED, reason="only compiled reads give regions")
 async def test_the_age_of_a_region_includes_the_wait_for_the_other_reads(tmp_path):
     size = (tmp_path / "log").write_bytes(batch(0, 1, 5))
     with closing(OsDisk()) as disk, closing(disk.open(str(tmp_path / "log"))) as file:

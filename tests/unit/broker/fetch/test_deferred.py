@@ -17,7 +17,6 @@ from raftkafka.model.file_region import TRUSTED_S, FileRegion
 from raftkafka.model.ids import LeaderEpoch, NodeId
 from raftkafka.record.header import iter_headers
 from raftkafka.record.markers import Marker
-from raftkafka.storage.read import runs
 from raftkafka.wire.native.fetch import encode_fetch_response
 
 
@@ -70,13 +69,11 @@ def ask_all(world, partitions, **fields):
     return world.fetch(plain(), Fetch(partitions=tuple(rows), **fields))
 
 
-@pytest.mark.parametrize("compiled", {runs.IS_COMPILED, False})
-async def test_only_committed_records_for_a_fast_consumer_stay_in_their_file(world, threads, monkeypatch, compiled):
-    monkeypatch.setattr(runs, "IS_COMPILED", compiled)
+async def test_only_committed_records_for_a_fast_consumer_stay_in_their_file(world, threads):
     shared = await filled(world, "shared", 1, 2)
     for context, fields, expected, stays in (
         (plain(), {"follower": 2}, stored(shared, 4), False),
-        (plain(), {}, stored(shared, 1, 4), compiled),
+        (plain(), {}, stored(shared, 1, 4), True),
         (RequestContext(listener="SSL", client_address="test"), {}, stored(shared, 1, 4), False),
     ):
         for pause_s, is_fast in ((0, False), (0, True), (TRUSTED_S * 2, False)):

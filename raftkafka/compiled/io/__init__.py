@@ -1,1 +1,0 @@
-"""Compiled reads, syncs, sends and TLS."""

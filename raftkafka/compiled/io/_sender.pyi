@@ -1,6 +1,0 @@
-# Linux only
-
-def prepare(
-    socket: int, cipher: object, parts: tuple[object, ...], sent_bytes: int, expires_at: float, /
-) -> object: ...
-def outcome(job: object, /) -> tuple[int, int]: ...
