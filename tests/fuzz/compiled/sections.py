@@ -11,7 +11,10 @@ SECTIONS = [
         [record(number, key=None) for number in range(3)],
         [record(0, key=b"a"), record(1, key=b"a", value=None, later_ms=70), record(2, key=b"", value=b"")],
         [record(0, value=None), record(2, later_ms=-5, value=bytes(200), headers=[(b"h", None), (b"\xff", b"v")])],
-        [record(0, headers=[(b"due", b"1700000000000")]), record(1, headers=[(b"x", b""), (b"due", b"-1")])],
+        [
+            record(0, headers=[(b"deliver-at-ms", b"1700000000000")]),
+            record(1, headers=[(b"x", b""), (b"deliver-at-ms", b"-1")]),
+        ],
         [record(1, later_ms=TIME_MAX), record(0, later_ms=-TIME_MAX - 1)],
         [record(number, key=bytes([number % 30]), value=b"") for number in range(40)],
     )
