@@ -9,11 +9,10 @@ from collections.abc import Iterator
 from struct import Struct
 from typing import Final
 
-from raftkafka.compiled import COMPILED
 from raftkafka.model.errors import CorruptionError
 from raftkafka.model.slices import pause
 from raftkafka.record.assembling import blank_header
-from raftkafka.record.compiled import IS_COMPILED
+from raftkafka.record.epoch_stamps import stamp_epochs
 from raftkafka.record.fetched import converted
 from raftkafka.record.header import BATCH_LENGTH_MIN, DELETE_HORIZON, LENGTH_OVERHEAD, MAGIC, BatchHeader
 from raftkafka.record.markers import STAND_IN_SEQUENCE
@@ -37,7 +36,7 @@ def pieces(records: memoryview, leader_epoch: int) -> Iterator[memoryview]:
     Raises:
         CorruptionError: the bytes are no batches.
     """
-    stamp, at = stamp_epochs if COMPILED.get() else stamp_epochs_in_python, 0
+    at = 0
     while at + _START.size <= len(records):
         offset, length, magic = _START.unpack_from(records, at)
         if at + LENGTH_OVERHEAD + length > len(records):
@@ -47,36 +46,10 @@ def pieces(records: memoryview, leader_epoch: int) -> Iterator[memoryview]:
         if magic < MAGIC:
             piece, used = _converted_run(records[at:], offset + SPAN_MAX // 2, leader_epoch)
         else:
-            used = stamp(records[at:], leader_epoch, SPAN_MAX // 2, PIECE_BYTES, PIECE_BATCHES)
+            used = stamp_epochs(records[at:], leader_epoch, SPAN_MAX // 2, PIECE_BYTES, PIECE_BATCHES)
             piece = records[at : at + used]
         yield piece
         at += used
-
-
-def stamp_epochs_in_python(
-    records: memoryview, leader_epoch: int, span: int, bytes_max: int, batches_max: int, /
-) -> int:
-    """Stamp the leading whole batches that begin within `span` offsets of the first and within `bytes_max` bytes. Return
-    their size. With small batches, this loop sets the speed of a link.
-    """
-    at = first = 0
-    for _ in range(batches_max):
-        if at >= bytes_max or at + _START.size > len(records):
-            break
-        offset, length, magic = _START.unpack_from(records, at)
-        first = first if at else offset
-        end = at + LENGTH_OVERHEAD + length
-        if end > len(records) or magic < MAGIC or length < BATCH_LENGTH_MIN or not 0 <= offset - first < span:
-            break
-        _EPOCH.pack_into(records, at + _EPOCH_AT, leader_epoch)
-        at = end
-    return at
-
-
-if IS_COMPILED:
-    from raftkafka.compiled.records._codec import stamp_epochs
-else:
-    stamp_epochs = stamp_epochs_in_python
 
 
 def _converted_run(records: memoryview, offset_limit: int, leader_epoch: int) -> tuple[memoryview, int]:

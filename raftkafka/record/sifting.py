@@ -1,213 +1,262 @@
-"""Selects the records of batches: by key for compaction, and by time for ListOffsets.
+"""Selects the records that compaction keeps.
 
-Layer 1, pure. `_sift.c` returns the same results for every input, and is used if it was compiled. Invariant (I14): keys
-are stored and compared in full. Kafka's cleaner compares digests, and loses one of two keys that collide.
+Pure. Compiled, a call releases the GIL once, however many batches it has: each time that a thread takes the GIL back, it
+waits for the event loop. Invariant (I14): a batch that cannot be read completely is neither mapped nor changed.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final, Protocol
+from typing import Final
 
-from raftkafka.compiled import load
-from raftkafka.model.slices import sliced
-from raftkafka.record.header import BatchHeader, Buffer
-from raftkafka.record.rewrite import RawRecord, delete_horizon_ms, raw_records
-from raftkafka.record.scanning import TIME_MAX, TIME_MIN, outline
-from raftkafka.record.varint import encode_varint
+from raftkafka.compiled import memory
+from raftkafka.model.slices import PAUSE
+from raftkafka.record.header import DELETE_HORIZON, BatchHeader, Buffer
+from raftkafka.record.kept import KeptRecords
+from raftkafka.record.key_map import KeyMap, Keys
+from raftkafka.record.outline import Outline
+
+try:
+    import cython  # type: ignore[import-untyped]
+except ModuleNotFoundError:
+    from raftkafka.compiled import cython
 
 TIME_MAX_MS: Final = (1 << 62) - 1
 """A batch with a timestamp further from 1970 is kept unchanged, because deltas from a delete horizon could exceed 64
 bits. A topic may accept any timestamp.
 """
-LIMIT_BYTES_MAX: Final = (1 << 31) - 1
-COMPILED_ENTRY_BYTES: Final = 48
-"""Memory for a key besides its own bytes: its offset, its length, and up to four slots."""
-PYTHON_ENTRY_BYTES: Final = 176
-"""The same in Python: a slot in a dict that is two thirds full, a `bytes` object and an int."""
+_TIME_MAX_MS: Final = TIME_MAX_MS
+_OFFSET_MAX: Final = 0x7FFF_FFFF_FFFF_FFFF
+_RECORD_BYTES_MIN: Final = 7
+_AHEAD_BYTES: Final = 2048
 
 Plain = tuple[BatchHeader, Buffer | None]
 """A header and the decompressed records, or None if they cannot be decompressed."""
 Reduced = tuple[bytes, int, int, bool]
-"""The records that stay, their number, their largest timestamp, and whether their times now count from the horizon."""
+"""The records that stay, their number, their largest timestamp, and whether their times count from the horizon."""
 Sifted = Reduced | bool | None
 """True if the batch stays as it is, False if no record stays, and None if the records cannot be read."""
 
 
-class KeyMap(Protocol):
-    """The last offset of each key, in bounded memory. One thread uses it at a time."""
+class _Batch:
+    """A batch of one call, and what stays of it.
 
-    def add(self, batches: Sequence[Plain], /) -> int:
+    Code without the GIL can follow fields, but cannot take items from a list. So the batches form a balanced tree.
+    """
+
+    def __init__(self, header: BatchHeader, section: Buffer | None) -> None:
+        self.earlier: _Batch | None = None
+        self.later: _Batch | None = None
+        self.records = Outline(b"" if section is None else section)
+        self.base_offset, _, _, _, _, attributes, self.last_delta, self.base_ms, _, _, _, _, self.count = header
+        self.has_horizon = attributes & DELETE_HORIZON != 0
+        self.is_readable = (
+            section is not None
+            and 0 <= self.count <= self.records.end // _RECORD_BYTES_MIN
+            and 0 <= self.base_offset <= _OFFSET_MAX - max(self.last_delta, 0)
+        )
+        self.has_odd_time = self.is_retimed = False
+        self.kept = self.kept_at = self.kept_end = 0
+        self.newest_ms = -_TIME_MAX_MS
+
+
+class Sifter:
+    """The two passes of one cleaning. Its key map is full at `limit_bytes` (`log.cleaner.dedupe.buffer.size`).
+
+    One thread uses it at a time. Its methods may pause.
+    """
+
+    def __init__(self, limit_bytes: int) -> None:
+        self._map = KeyMap(limit_bytes)
+        self._keys = Keys(1)
+        self._kept = KeptRecords()
+        self._now_ms = self._horizon_ms = 0
+        self._added_offset = -1
+        self._keeps_tombstones = self._is_busy = False
+
+    def add(self, batches: Sequence[Plain]) -> int:
         """Note the keys of the batches, which ascend by offset, until the map is full. Return how many were taken."""
-        ...
+        root = _tree(self._begin(batches), 0, len(batches))
+        try:
+            with cython.nogil:
+                taken = self._add_all(root)
+        finally:
+            self._is_busy = False
+        return taken
 
-    def is_superseded(self, header: BatchHeader, /) -> bool:
-        """True if `add` has seen that no record of this batch stays, so that it need not be decompressed again.
+    def is_superseded(self, header: BatchHeader) -> bool:
+        """True if `add` has seen that no record of this batch stays, so that it need not be decompressed again."""
+        first, count = header.base_offset, header.records_count
+        if not 0 < count == header.last_offset_delta + 1 or not 0 <= first <= _OFFSET_MAX - count:
+            return False
+        offset = first
+        while offset < first + count and self._map.is_marked(offset):
+            offset += 1
+        return offset == first + count
 
-        The map keeps one bit per offset for this, for as many offsets as its limit has bytes. False means unknown.
-        """
-        ...
-
-    def sift(self, batches: Sequence[Plain], now_ms: int, horizon_ms: int, keeps_tombstones: bool, /) -> list[Sifted]:
+    def sift(self, batches: Sequence[Plain], now_ms: int, horizon_ms: int, keeps_tombstones: bool) -> list[Sifted]:
         """What stays of each batch without superseded records, records without a key, and expired tombstones.
 
         A batch that keeps a tombstone gets `horizon_ms` unless it has a delete horizon. No tombstone expires after an
         unreadable batch, which may hold the deleted value.
         """
-        ...
-
-
-class PythonKeyMap:
-    """The reference for the compiled `KeyMap`. It may pause between two records."""
-
-    def __init__(self, limit_bytes: int, entry_bytes: int) -> None:
-        self._left_bytes = self._marks_max = max(1, min(limit_bytes, LIMIT_BYTES_MAX))
-        self._entry_bytes = entry_bytes
-        self._last: dict[bytes, int] = {}
-        self._marks = bytearray()
-        self._first_offset = 0
-        self._added_offset: int | None = None
-
-    def add(self, batches: Sequence[Plain], /) -> int:
-        for taken, (header, section) in enumerate(batches):
-            if self._left_bytes <= 0:
-                return taken
-            if self._added_offset is None:
-                self._first_offset = header.base_offset
-            elif header.base_offset <= self._added_offset:
-                self._give_up_marks()
-            content = _readable(header, section)
-            self._added_offset = header.base_offset if content is None else header.last_offset
-            if content is not None:
-                self._add(header, content)
-        return len(batches)
-
-    def _add(self, header: BatchHeader, content: bytes) -> None:
-        for record in sliced(raw_records(content, header)):
-            if abs(header.base_timestamp + record.time_delta) > TIME_MAX_MS:
-                self._give_up_marks()  # this batch stays even if all its records are superseded
-            if (key := record.key) is not None:
-                if (before := self._last.get(key)) is None:
-                    self._left_bytes -= self._entry_bytes + len(key)
-                elif 0 <= (place := before - self._first_offset) < self._marks_max:
-                    self._marks += bytes(max(0, place // 8 + 1 - len(self._marks)))
-                    self._marks[place // 8] |= 1 << place % 8
-                self._last[key] = header.base_offset + record.offset_delta
-
-    def _give_up_marks(self) -> None:
-        self._marks, self._marks_max = bytearray(), 0
-
-    def is_superseded(self, header: BatchHeader, /) -> bool:
-        first, count = header.base_offset - self._first_offset, header.records_count
-        if first < 0 or not 0 < count == header.last_offset_delta + 1 or first + count > 8 * len(self._marks):
-            return False
-        bits = int.from_bytes(self._marks[first // 8 : (first + count + 7) // 8], "little") >> first % 8
-        return ~bits & ((1 << count) - 1) == 0
-
-    def sift(self, batches: Sequence[Plain], now_ms: int, horizon_ms: int, keeps_tombstones: bool, /) -> list[Sifted]:
-        results: list[Sifted] = []
-        for header, section in batches:
-            content, own = _readable(header, section), delete_horizon_ms(header)
-            expired = own is not None and now_ms >= own and not keeps_tombstones
-            results.append(None if content is None else self._sift(header, content, horizon_ms, expired=expired))
-            keeps_tombstones = keeps_tombstones or results[-1] is None
-        return results
-
-    def _sift(self, header: BatchHeader, content: bytes, horizon_ms: int, *, expired: bool) -> Sifted:
-        kept: list[RawRecord] = []
-        newest_ms, retimes = -TIME_MAX_MS, False
-        for record in sliced(raw_records(content, header)):
-            time_ms = header.base_timestamp + record.time_delta
-            if abs(time_ms) > TIME_MAX_MS:
-                return None
-            if record.key is None or (record.is_tombstone and expired):
-                continue
-            if self._last.get(record.key, -1) <= header.base_offset + record.offset_delta:
-                kept.append(record)
-                newest_ms = max(newest_ms, time_ms)
-                retimes = retimes or (record.is_tombstone and delete_horizon_ms(header) is None)
-        if not kept or (len(kept) == header.records_count and not retimes):
-            return bool(kept)
-        shift_ms = header.base_timestamp - horizon_ms
-        parts = [
-            _retimed(content, each, shift_ms) if retimes else content[each.start : each.stop] for each in sliced(kept)
-        ]
-        return b"".join(parts), len(kept), newest_ms, retimes
-
-
-def with_horizon(header: BatchHeader, section: Buffer, horizon_ms: int) -> Reduced | None:
-    """All records of a control batch, with times that count from `horizon_ms`. None if they cannot be read."""
-    content = _readable(header, section)
-    records = [] if content is None else list(raw_records(content, header))
-    times = [header.base_timestamp + each.time_delta for each in records]
-    if content is None or not records or max(map(abs, times)) > TIME_MAX_MS:
-        return None
-    shift_ms = header.base_timestamp - horizon_ms
-    return b"".join([_retimed(content, each, shift_ms) for each in records]), len(records), max(times), True
-
-
-def find_time_in_python(
-    header: BatchHeader, section: Buffer, from_delta: int, since_ms: int, /
-) -> tuple[int, int] | None:
-    """The time and offset delta of the first record with a time >= `since_ms`, or else of the first newest record.
-
-    Only records from `from_delta` on count, and the delta is -1 if there is none. Return None for malformed records. As
-    in `walk`, a batch with a record for each offset is numbered by position. This function never pauses.
-    """
-    content = bytes(section)
-    at, previous, best = 0, -1, (0, -1)
-    for index in range(header.records_count):
+        listed = self._begin(batches)
         try:
-            at, time_delta, delta, _ = outline(content, at)
-        except IndexError, ValueError:
-            return None
-        if header.records_count > header.last_offset_delta:
-            delta = index
-        elif not previous < delta <= header.last_offset_delta:
-            return None
-        previous = delta
-        time_ms = max(TIME_MIN, min(header.base_timestamp + time_delta, TIME_MAX))
-        if delta >= from_delta and (best[1] < 0 or best[0] < min(since_ms, time_ms)):
-            best = time_ms, delta
-    return best if at == len(content) and header.records_count >= 0 else None
+            root = _tree(listed, 0, len(listed))
+            self._now_ms, self._horizon_ms, self._keeps_tombstones = now_ms, _within_range(horizon_ms), keeps_tombstones
+            with cython.nogil:
+                self._sift_all(root)
+            return [self._result(batch) for batch in listed]
+        finally:
+            self._is_busy = False
 
-
-def _readable(header: BatchHeader, section: Buffer | None) -> bytes | None:
-    """The section, if it holds exactly the stated number of records, with ascending offsets that fit into 64 bits."""
-    if section is None or header.records_count < 0 or header.last_offset > TIME_MAX:
-        return None
-    content = bytes(section)
-    at, previous = 0, -1
-    for _index in sliced(range(header.records_count)):
+    def with_horizon(self, header: BatchHeader, section: Buffer, horizon_ms: int) -> Sifted:
+        """All records of a control batch, with times that count from `horizon_ms`."""
+        batch = self._begin([(header, section)])[0]
         try:
-            at, _, delta, _ = outline(content, at)
-        except IndexError, ValueError:
+            self._horizon_ms = _within_range(horizon_ms)
+            self._read(batch)
+            batch.is_retimed = True
+            batch.records.at = 0
+            while batch.is_readable and not batch.has_odd_time and batch.kept < batch.count:
+                self._keep_next(batch)
+            return self._result(batch)
+        finally:
+            self._is_busy = False
+
+    def _begin(self, batches: Sequence[Plain]) -> list[_Batch]:
+        """Reserve the sifter for this thread, and the memory that the batches can need."""
+        listed = [_Batch(header, section) for header, section in batches]
+        if self._is_busy:
+            raise RuntimeError("another thread uses the key map")
+        self._is_busy = True
+        count_max = count = size_bytes = 0
+        for batch in listed:
+            if batch.is_readable:
+                count_max = max(count_max, batch.count)
+                count += batch.count
+                size_bytes += batch.records.end
+        if count_max > self._keys.capacity:
+            self._keys = Keys(max(count_max, 2 * self._keys.capacity))
+        self._kept.clear(count, size_bytes)
+        self._map.if_due = PAUSE.get()
+        return listed
+
+    def _read(self, batch: _Batch) -> None:
+        """List the keys of the batch, except those of marked records.
+
+        The batch is unreadable unless it holds exactly the stated number of records, with ascending offsets.
+        """
+        previous = -1
+        self._keys.count = 0
+        for index in range(batch.count if batch.is_readable else 0):
+            # Each record's length leads to the next one, so the processor would wait for one cache miss after another.
+            memory.prefetch(batch.records.data, batch.records.at + _AHEAD_BYTES)
+            memory.prefetch(batch.records.data, batch.records.at + _AHEAD_BYTES + 64)
+            if not batch.records.advance() or not previous < batch.records.offset_delta <= batch.last_delta:
+                batch.is_readable = False
+                break
+            previous = batch.records.offset_delta
+            if not -_TIME_MAX_MS <= batch.records.time_ms(batch.base_ms) <= _TIME_MAX_MS:
+                batch.has_odd_time = True
+            if batch.records.key_size >= 0 and not self._map.is_marked(batch.base_offset + previous):
+                self._keys.append(batch.records, batch.base_offset + previous)
+            if index & 63 == 0:
+                self._map.pause()
+        if batch.records.at != batch.records.end:
+            batch.is_readable = False
+
+    # First pass
+
+    def _add_all(self, batch: _Batch | None) -> int:
+        if batch is None:
+            return 0
+        taken = self._add_all(batch.earlier)
+        if self._map.left_bytes <= 0:
+            return taken
+        self._add(batch)
+        return taken + 1 + self._add_all(batch.later)
+
+    def _add(self, batch: _Batch) -> None:
+        if self._added_offset < 0:
+            self._map.first_offset = max(batch.base_offset, 0)
+        elif batch.base_offset <= self._added_offset:
+            self._map.give_up_marks()  # an offset may stand for two records
+        self._added_offset = max(batch.base_offset, 0)
+        self._read(batch)
+        if batch.is_readable:
+            if batch.has_odd_time:
+                self._map.give_up_marks()  # this batch stays even if all its records are superseded
+            self._added_offset += max(batch.last_delta, 0)
+            self._map.put(self._keys, batch.records)
+
+    # Second pass
+
+    def _sift_all(self, batch: _Batch | None) -> None:
+        if batch is not None:
+            self._sift_all(batch.earlier)
+            self._read(batch)
+            if batch.is_readable and not batch.has_odd_time:
+                self._sift(batch)
+            else:
+                self._keeps_tombstones = True
+            self._sift_all(batch.later)
+
+    def _sift(self, batch: _Batch) -> None:
+        self._map.find_last(self._keys, batch.records)
+        chosen = self._choose(batch, self._keys)
+        if chosen == batch.count and not batch.is_retimed:
+            batch.kept = chosen
+        else:
+            batch.kept_at = self._kept.end
+            for index in range(chosen):
+                batch.records.at = self._keys.record_at[index]
+                self._keep_next(batch)
+
+    def _choose(self, batch: _Batch, keys: Keys) -> int:
+        """Move the positions of the records that stay to the front of their column. Return their number."""
+        is_expired = batch.has_horizon and self._now_ms >= batch.base_ms and not self._keeps_tombstones
+        chosen = 0
+        for index in range(keys.count):
+            if keys.is_last[index] and not (keys.is_tombstone[index] and is_expired):
+                if keys.is_tombstone[index] and not batch.has_horizon:
+                    batch.is_retimed = True
+                keys.record_at[chosen] = keys.record_at[index]
+                chosen += 1
+        return chosen
+
+    def _keep_next(self, batch: _Batch) -> None:
+        is_sound = batch.records.advance()
+        time_ms = batch.records.time_ms(batch.base_ms)
+        if not is_sound or not -_TIME_MAX_MS <= time_ms <= _TIME_MAX_MS:
+            raise RuntimeError("the records have changed since they were read")
+        if batch.is_retimed:
+            self._kept.add_retimed(batch.records, time_ms - self._horizon_ms)
+        else:
+            self._kept.add(batch.records)
+        batch.kept_end = self._kept.end
+        batch.newest_ms = max(batch.newest_ms, time_ms)
+        batch.kept += 1
+        self._map.pause()
+
+    def _result(self, batch: _Batch) -> Sifted:
+        if not batch.is_readable or batch.has_odd_time:
             return None
-        if not previous < delta <= header.last_offset_delta:
-            return None
-        previous = delta
-    return content if at == len(content) else None
+        if not batch.kept or (batch.kept == batch.count and not batch.is_retimed):
+            return batch.kept != 0
+        return self._kept.part(batch.kept_at, batch.kept_end), batch.kept, batch.newest_ms, batch.is_retimed
 
 
-def _retimed(content: bytes, record: RawRecord, shift_ms: int) -> bytes:
-    # The attributes are the byte before the time delta, and unused: zero.
-    body = b"\0" + encode_varint(record.time_delta + shift_ms) + content[record.rest : record.stop]
-    return encode_varint(len(body)) + body
+def _within_range(horizon_ms: int) -> int:
+    if abs(horizon_ms) > TIME_MAX_MS:
+        raise ValueError(f"the deltas from the delete horizon {horizon_ms} could exceed 64 bits")
+    return horizon_ms
 
 
-IS_COMPILED: Final = load("records._sift")
-if IS_COMPILED:
-    from raftkafka.compiled.records._sift import KeyMap as CompiledKeyMap
-    from raftkafka.compiled.records._sift import find_time
-else:
-    find_time = find_time_in_python
-
-
-def key_map(limit_bytes: int, *, compiled: bool) -> KeyMap:
-    """A map that is full once its keys take `limit_bytes` (`log.cleaner.dedupe.buffer.size`)."""
-    if compiled:
-        return CompiledKeyMap(limit_bytes, COMPILED_ENTRY_BYTES)
-    return PythonKeyMap(limit_bytes, PYTHON_ENTRY_BYTES)
-
-
-__all__ = ["IS_COMPILED", "TIME_MAX_MS", "KeyMap", "Plain", "Reduced", "Sifted", "find_time", "key_map", "with_horizon"]
+def _tree(batches: list[_Batch], start: int, end: int) -> _Batch | None:
+    if start == end:
+        return None
+    middle = (start + end) // 2
+    root = batches[middle]
+    root.earlier, root.later = _tree(batches, start, middle), _tree(batches, middle + 1, end)
+    return root

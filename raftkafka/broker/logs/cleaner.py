@@ -20,11 +20,11 @@ from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.reporting import PassProblems, run_step
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
+from raftkafka.compiled.loader import obstacle
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, StorageError
 from raftkafka.model.limited_log import LimitedLog
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
-from raftkafka.record import sifting
 from raftkafka.settings.values import LogSettings
 from raftkafka.storage.cleanup.cleanable import Cleanable
 
@@ -41,7 +41,7 @@ class LoopWorkers:
 
     @property
     def compiled(self) -> bool:
-        return sifting.IS_COMPILED
+        return obstacle() is None
 
     def in_slices[T](self, work: Callable[[], T], /) -> Awaitable[T]:
         return run_step(work)

@@ -60,7 +60,7 @@ class Workers(Protocol):
 
     @property
     def compiled(self) -> bool:
-        """Whether to use the compiled key map."""
+        """Whether the sifter releases the interpreter lock. If not, the same code runs on the loop in slices."""
         ...
 
     def in_slices[T](self, work: Callable[[], T], /) -> Awaitable[T]: ...

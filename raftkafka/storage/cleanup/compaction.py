@@ -25,11 +25,11 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import Offset
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
-from raftkafka.record import rewrite, sifting
+from raftkafka.record import rewrite
 from raftkafka.record.compression import compress
 from raftkafka.record.header import CONTROL, DELETE_HORIZON, TRANSACTIONAL, BatchHeader, Buffer
 from raftkafka.record.markers import read_marker
-from raftkafka.record.sifting import TIME_MAX_MS, Plain, Reduced, Sifted
+from raftkafka.record.sifting import TIME_MAX_MS, Plain, Reduced, Sifted, Sifter
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.replica.producers import ProducerTable
@@ -182,7 +182,7 @@ class _Run:
         self._horizon_ms = min(now_ms + log._config.delete_retention_ms, TIME_MAX_MS)
         self._reader = CleaningReader(log._disk, log._segments, workers)
         self._compiled = workers.compiled
-        self._keys = sifting.key_map(key_map_bytes, compiled=workers.compiled)
+        self._sifter = Sifter(key_map_bytes)
         self._transactions = CleanedTransactions()
         self._useless_markers: list[int] = []
         """Offsets of the markers omitted from the new segment."""
@@ -238,7 +238,7 @@ class _Run:
                 segment,
                 lambda header: header.base_offset + header.last_offset_delta >= first_dirty and self._is_live(header),
             ):
-                taken = await reader.run(partial(self._keys.add, plain), in_thread=self._compiled)
+                taken = await reader.run(partial(self._sifter.add, plain), in_thread=self._compiled)
                 if taken < len(plain):
                     return plain[taken][0].base_offset
         return self._part.end
@@ -252,7 +252,7 @@ class _Run:
     # Second pass
 
     def _may_stay(self, header: BatchHeader) -> bool:
-        return self._is_live(header) and not self._keys.is_superseded(header)
+        return self._is_live(header) and not self._sifter.is_superseded(header)
 
     async def _clean_group(self, group: list[Segment]) -> int:
         """Replace the segments of `group` with a copy that omits superseded records. Return the size of the copy."""
@@ -305,7 +305,7 @@ class _Run:
         if not plain:
             return {}
         keeps_tombstones = self._unread > 0 or plain[-1][0].last_offset >= self._needed_from
-        work = partial(self._keys.sift, plain, self._now_ms, self._horizon_ms, keeps_tombstones)
+        work = partial(self._sifter.sift, plain, self._now_ms, self._horizon_ms, keeps_tombstones)
         results = await self._reader.run(work, in_thread=self._compiled)
         self._unread += results.count(None)
         if not keeps_tombstones:
@@ -380,10 +380,10 @@ class _Run:
             return batch
         horizon = rewrite.delete_horizon_ms(header)
         if horizon is None:
-            reduced = sifting.with_horizon(header, rewrite.section_of(batch, header), self._horizon_ms)
+            reduced = self._sifter.with_horizon(header, rewrite.section_of(batch, header), self._horizon_ms)
             # Cleaning may have been stopped while the records were read.
             self._reader.check()
-            return batch if reduced is None else self._rebuilt(header, _compressed(header, reduced))
+            return self._rebuilt(header, _compressed(header, reduced)) if isinstance(reduced, tuple) else batch
         if self._now_ms < horizon or header.base_offset >= self._needed_from or self._last_batches.has(header):
             return batch
         self._expired_until = max(self._expired_until, header.next_offset)

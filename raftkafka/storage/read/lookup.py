@@ -21,7 +21,7 @@ from raftkafka.record.header import HEADER_BYTES, ZSTD, read_header
 from raftkafka.record.iterate import decode_records
 from raftkafka.record.rewrite import section_of
 from raftkafka.record.scanning import TIME_MAX, TIME_MIN
-from raftkafka.record.sifting import find_time
+from raftkafka.record.searching import find_time
 from raftkafka.storage.batches import StoredBatch, content_ok, shape_at, walk
 from raftkafka.storage.segment.index import RELATIVE_MAX
 from raftkafka.storage.segment.segment import Segment

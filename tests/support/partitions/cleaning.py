@@ -4,13 +4,12 @@ import asyncio
 import contextvars
 
 from raftkafka.model.slices import PAUSE
-from raftkafka.record import sifting
 
 
 class Workers:
     """Calls `between` before each piece of work, and at each mark in sliced work. Notes what would run in a thread."""
 
-    def __init__(self, *, compiled=sifting.IS_COMPILED, between=lambda: None):
+    def __init__(self, *, compiled=True, between=lambda: None):
         self.compiled = compiled
         self.between = between
         self.threaded = []

@@ -1,6 +1,8 @@
-"""Fetched batches are cut into pieces and stamped alike in C and in Python."""
+"""Fetched batches are cut into pieces and stamped with the leader epoch."""
 
 from __future__ import annotations
+
+import struct
 
 import pytest
 from hypothesis import given, settings
@@ -8,6 +10,7 @@ from hypothesis import strategies as st
 
 from raftkafka.record import copying
 from raftkafka.record.build import encode_values
+from raftkafka.record.epoch_stamps import stamp_epochs
 from raftkafka.record.header import iter_headers, stamp
 from tests.support.example_counts import examples
 
@@ -31,15 +34,22 @@ def test_a_piece_has_a_limited_number_and_span_of_batches(offsets, counts):
 
 @settings(max_examples=examples(500))
 @given(
-    st.lists(st.integers(0, 9), max_size=5),
+    st.lists(st.integers(-2, 9) | st.sampled_from([-(1 << 63), (1 << 63) - 1]), max_size=5),
     st.lists(st.tuples(st.integers(0, 400), st.integers(0, 255)), max_size=3),
     st.tuples(st.integers(0, 9), st.integers(0, 400), st.integers(0, 5)),
     st.integers(0, 400),
 )
-def test_both_implementations_agree(offsets, damage, limits, size):
+def test_only_the_epochs_of_leading_whole_batches_change(offsets, damage, limits, size):
     ours = batches(offsets)[:size]
     for position, byte in damage:
         ours[position : position + 1] = [byte]
-    twin = ours.copy()
-    used = copying.stamp_epochs(memoryview(ours), 7, *limits)
-    assert (used, ours) == (copying.stamp_epochs_in_python(memoryview(twin), 7, *limits), twin)
+    span, bytes_max, batches_max = limits
+    expected, at, seen = ours.copy(), 0, []
+    while len(seen) < batches_max and at < bytes_max and at + 17 <= len(ours):
+        offset, length, magic = struct.unpack_from(">qi4xb", ours, at)
+        seen.append(offset)
+        if magic < 2 or not 49 <= length <= len(ours) - at - 12 or not 0 <= offset - seen[0] < span:
+            break
+        expected[at + 12 : at + 16] = b"\1\2\3\4"
+        at += 12 + length
+    assert (stamp_epochs(memoryview(ours), 0x01020304, *limits), ours) == (at, expected)

@@ -1,15 +1,13 @@
-"""The due times of records, in C and in Python."""
+"""The due times of records."""
 
 from __future__ import annotations
-
-import random
 
 import pytest
 
 from raftkafka.model.errors import ApiError
 from raftkafka.model.schedules import DUE_HEADER
 from raftkafka.record.build import encode_bodies, encode_records
-from raftkafka.record.due_times import check_due_times, due_times, header_numbers, header_numbers_in_python
+from raftkafka.record.due_times import check_due_times, due_times
 from raftkafka.record.header import HEADER_BYTES, read_header
 from raftkafka.record.iterate import decode_records
 
@@ -36,7 +34,6 @@ def test_the_bodies_make_the_same_records_with_another_time():
     assert (header.producer_id, header.producer_epoch, header.base_sequence) == (3, 0, 4)
 
 
-@pytest.mark.parametrize("find", [header_numbers, header_numbers_in_python])
 @pytest.mark.parametrize(
     "text",
     [
@@ -50,9 +47,9 @@ def test_the_bodies_make_the_same_records_with_another_time():
         b"1_00000000000",
     ],
 )
-def test_the_search_ends_at_an_invalid_time(find, text):
+def test_the_search_ends_at_an_invalid_time(text):
     section = section_of([RECORDS[0], (None, b"", 0, (DUE, (DUE_HEADER, text))), RECORDS[0]])
-    assert len(find(section, DUE_HEADER.encode(), 13)[0]) == 8
+    assert len(due_times(section).times_ms) == 1
 
 
 @pytest.mark.parametrize("position", [0, 2])
@@ -75,10 +72,21 @@ def test_a_refusal_says_what_is_wrong_with_the_time(position, text, flaw):
     assert caught.value.message.endswith(f"record {position} of the batch, counted from 0, {flaw}")
 
 
-def test_both_functions_agree_on_damaged_records():
-    sound = section_of(RECORDS * 2)
-    for _ in range(500):
-        section = bytearray(sound[: random.randint(len(sound) // 2, len(sound))])
-        section[random.randrange(len(section))] = random.randrange(256)
-        arguments = bytes(section), DUE_HEADER.encode(), 13
-        assert header_numbers(*arguments) == header_numbers_in_python(*arguments)
+def test_the_search_ends_at_a_record_that_is_cut_off():
+    first, section = len(section_of(RECORDS[:1])), section_of(RECORDS)
+    for size in range(len(section)):
+        assert list(due_times(section[:size]).times_ms) == [1_800_000_000_000] * (size >= first)
+
+
+def test_damage_never_yields_an_invalid_time_or_a_span_outside_the_section():
+    sound = section_of(RECORDS)
+    for at in range(len(sound)):
+        for byte in (0, 1, 0x30, 0x7F, 0x80, 0xFF):
+            found = due_times(sound[:at] + bytes([byte]) + sound[at + 1 :])
+            assert all(10**12 <= each < 10**13 for each in found.times_ms)
+            assert [0, *found.spans, len(sound)] == sorted([0, *found.spans, len(sound)])
+
+
+def test_a_large_section_has_its_times_too():
+    section = section_of([(None, bytes(70_000), 5, (DUE,)), RECORDS[1]])
+    assert list(due_times(section).times_ms) == [1_800_000_000_000, 9_999_999_999_999]

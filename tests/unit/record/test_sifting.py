@@ -1,76 +1,131 @@
-"""The compiled key map and the one in Python: both follow a model, and agree on damaged input."""
+"""The sifter and the search by time follow a model, also on damaged input."""
 
+import contextvars
 import itertools
+from random import Random
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
-from raftkafka.record import sifting
+from raftkafka.model.slices import PAUSE
+from raftkafka.record.searching import find_time
+from raftkafka.record.sifting import TIME_MAX_MS, Sifter
 from tests.support.example_counts import examples
+from tests.support.protocol import sifting_model as model
 from tests.support.protocol.odd_batches import record
-
-_sift = pytest.importorskip("raftkafka.compiled.records._sift")
-
-from tests.fuzz import sifting as fuzz  # noqa: E402 - needs the compiled module
-
-BOTH = pytest.mark.parametrize("compiled", [True, False])
+from tests.support.protocol.sifting_model import TIME_MAX, header, random_batch
 
 
 def batch_of(base_offset, keys):
-    return fuzz.header(base_offset, len(keys)), b"".join(record(at, key=key) for at, key in enumerate(keys))
+    return header(base_offset, len(keys)), b"".join(record(at, key=key) for at, key in enumerate(keys))
 
 
-@pytest.mark.long
-def test_both_agree_on_mutated_batches():
-    assert set(fuzz.run(logs=200, seed=1)) == {"unreadable", "kept", "dropped", "reduced", "retimed"}
+def in_slices(work, if_due):
+    context = contextvars.copy_context()
+    context.run(PAUSE.set, if_due)
+    return context.run(work)
 
 
-@settings(max_examples=examples(40), deadline=None)
-@given(st.lists(st.lists(st.sampled_from(fuzz.KEYS[1:]) | st.binary(max_size=2), min_size=1, max_size=6), max_size=6))
-def test_exactly_the_last_record_of_each_key_stays(keys):
-    batches = [batch_of(10 * number, each) for number, each in enumerate(keys)]
-    last = {key: (number, at) for number, each in enumerate(keys) for at, key in enumerate(each)}
-    results = fuzz.compare(batches, limit_bytes=1 << 20, now_ms=0, horizon_ms=0, keeps_tombstones=False, from_delta=0)
-    for number, (result, (_, section)) in enumerate(zip(results, batches, strict=True)):
-        kept = result[0] if isinstance(result, tuple) else section * result
-        assert kept == b"".join(record(at, key=key) for at, key in enumerate(keys[number]) if last[key] == (number, at))
+def test_what_stays_of_mutated_batches_is_what_the_model_keeps():
+    chance, kinds = Random(1), set()
+    for _ in range(max(200, examples(200))):
+        batches = [random_batch(chance, 2_000 * number) for number in range(chance.randrange(7))]
+        limit_bytes = chance.choice((0, 200, 1 << 20, 1 << 20))
+        asked = chance.randrange(300), chance.choice((0, 100, 1 << 41, TIME_MAX_MS)), chance.random() < 0.1
+        sifter, (taken, last) = Sifter(limit_bytes), model.mapped(batches, limit_bytes)
+        assert sifter.add(batches) == taken, batches
+        results = sifter.sift(batches, *asked)
+        assert results == list(model.sifted(batches, last, *asked)), batches
+        for (head, _), result in zip(batches, results, strict=True):
+            assert result is False or not sifter.is_superseded(head), batches
+            kinds.add(("reduced", "retimed")[result[3]] if isinstance(result, tuple) else result)
+    assert kinds == {None, True, False, "reduced", "retimed"}
 
 
-@BOTH
-@pytest.mark.parametrize(("base_ms", "known"), [(0, True), (sifting.TIME_MAX_MS + 1, False)])
-def test_a_batch_is_known_to_be_superseded_once_all_its_keys_return(compiled, base_ms, known):
+def test_the_search_by_time_finds_what_the_model_finds():
+    chance = Random(1)
+    for _ in range(examples(500)):
+        head, section = random_batch(chance, 0)
+        asked = head, section or b"", chance.choice((-5, 0, 1, 31)), chance.choice((chance.randrange(300), TIME_MAX))
+        assert find_time(*asked) == model.found_time(*asked), asked
+
+
+def test_the_search_by_time_in_a_large_section():
+    section = b"".join(record(at, later_ms=at, value=bytes(1 << 20)) for at in range(3))
+    assert find_time(header(0, 3, base_ms=10), section, 0, 11) == (11, 1)
+
+
+@pytest.mark.parametrize(("base_ms", "known"), [(0, True), (TIME_MAX_MS + 1, False)])
+def test_a_batch_is_known_to_be_superseded_once_all_its_keys_return(base_ms, known):
     many = [bytes([number]) for number in range(20)]
     batches = [batch_of(3, [b"stays", b"a"]), batch_of(5, many), batch_of(25, [b"a", *many])]
-    batches[1] = fuzz.header(5, 20, base_ms=base_ms), batches[1][1]
-    keys = sifting.key_map(1 << 20, compiled=compiled)
-    keys.add(batches)
-    assert [keys.is_superseded(header) for header, _ in batches] == [False, known, False]
-    assert keys.sift(batches, 0, 0, False)[1] is (False if known else None)
+    batches[1] = header(5, 20, base_ms=base_ms), batches[1][1]
+    sifter = Sifter(1 << 20)
+    sifter.add(batches)
+    assert [sifter.is_superseded(head) for head, _ in batches] == [False, known, False]
+    assert sifter.sift(batches, 0, 0, False)[1] is (False if known else None)
+
+
+def test_a_mark_does_not_remove_another_record_with_the_same_offset():
+    batches = [batch_of(0, [b"a"]), batch_of(0, [b"b"]), batch_of(1, [b"a"])]
+    sifter = Sifter(1 << 20)
+    sifter.add(batches)
+    assert sifter.sift(batches, 0, 0, False) == [False, True, True]
 
 
 def test_keys_with_the_same_hash_are_not_confused():
-    """The compiled map uses the low 32 bits of the interpreter's hash."""
+    """The map uses the low bits of the interpreter's hash."""
     seen = {}
     for number in itertools.count():
         key = b"key-%09d" % number
         if (other := seen.setdefault(hash(key) & 0xFFFFFFFF, key)) != key:
             break
-    keys, batches = sifting.key_map(1 << 20, compiled=True), [batch_of(0, [other]), batch_of(1, [key])]
-    keys.add(batches)
-    assert keys.sift(batches, 0, 0, False) == [True, True]
+    sifter, batches = Sifter(1 << 20), [batch_of(0, [other]), batch_of(1, [key])]
+    sifter.add(batches)
+    assert sifter.sift(batches, 0, 0, False) == [True, True]
 
 
-@BOTH
-def test_long_keys_count_against_the_limit(compiled):
-    batches = [batch_of(number, [bytes([number]) * 1_000]) for number in range(20)]
-    assert sifting.key_map(4_000, compiled=compiled).add(batches) == 4
-    assert sifting.key_map(4_000, compiled=compiled).add([batch_of(at, [bytes(1_000)]) for at in range(20)]) == 20
+def test_long_keys_count_against_the_limit():
+    assert Sifter(4_000).add([batch_of(at, [bytes([at]) * 1_000]) for at in range(20)]) == 4
+    assert Sifter(4_000).add([batch_of(at, [bytes(1_000)]) for at in range(20)]) == 20
 
 
-@pytest.mark.parametrize("batches", [5, [5], [((), b"")], [(fuzz.header(0, 1), "text")], [(("x",) * 13, b"")]])
+@pytest.mark.parametrize("limit_bytes", [100, 1 << 20, TIME_MAX])
+def test_no_key_is_lost_when_the_map_grows(limit_bytes):
+    keys = [b"%d" % number for number in range(1_500)]
+    batches = [batch_of(0, [b"0"]), batch_of(1, keys * 2)]
+    sifter = Sifter(limit_bytes)
+    assert sifter.add(batches) == 2
+    kept = b"".join(record(at, key=key) for at, key in enumerate(keys, len(keys)))
+    assert sifter.sift(batches, 0, 0, False) == [False, (kept, len(keys), 0, False)]
+
+
+def test_a_horizon_changes_only_the_times_of_a_control_batch():
+    sifter, head = Sifter(100), header(7, 2, base_ms=1_000)
+    section = record(0, key=None) + record(1, later_ms=5)
+    retimed = record(0, key=None, later_ms=-8_000) + record(1, later_ms=-7_995)
+    assert sifter.with_horizon(head, section, 9_000) == (retimed, 2, 1_005, True)
+    assert sifter.with_horizon(head, section[:-1], 9_000) is None
+    assert sifter.with_horizon(header(7, 2, base_ms=TIME_MAX_MS), section, 9_000) is None
+
+
+def test_in_slices_it_pauses_within_a_batch():
+    sifter, batches, pauses = Sifter(1 << 20), [batch_of(0, [b"a"] * 640)], []
+    for work in (lambda: sifter.add(batches), lambda: sifter.sift(batches, 0, 0, False)):
+        pauses.clear()
+        in_slices(work, lambda: pauses.append(1))
+        assert len(pauses) >= 10
+
+
+def test_a_second_user_is_refused():
+    sifter, batches = Sifter(1 << 20), [batch_of(0, [b"a"])]
+    with pytest.raises(RuntimeError, match="another thread"):
+        in_slices(lambda: sifter.add(batches), lambda: sifter.add(batches))
+    assert sifter.add(batches) == 1
+
+
+@pytest.mark.parametrize("batches", [5, [5], [(header(0, 1), 5)], [(("x",) * 13, b"")]])
 def test_wrong_arguments_are_refused(batches):
-    keys = _sift.KeyMap(100, 1)
+    sifter = Sifter(100)
     with pytest.raises(TypeError):
-        keys.add(batches)
-    assert keys.add([batch_of(0, [b"a"])]) == 1
+        sifter.add(batches)
+    assert sifter.add([batch_of(0, [b"a"])]) == 1

@@ -11,7 +11,6 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, StorageError
-from raftkafka.record import sifting
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import (
     CRC_START,
@@ -183,10 +182,9 @@ async def _play(logs, steps):
         }
 
 
-@pytest.mark.skipif(not sifting.IS_COMPILED, reason="needs the compiled module")
 @settings(max_examples=examples(15), deadline=None)
 @given(STEPS, st.sampled_from([(70, 1), (200, 2), (1 << 20, 3)]))
-def test_the_compiled_cleaner_writes_the_same_bytes_in_steps_of_any_size(logs, steps, sizes):
+def test_the_cleaner_writes_the_same_bytes_in_threads_and_in_steps_of_any_size(logs, steps, sizes):
     async def play(compiled):
         disk, now_ms = logs.disk(), DAY_MS
         log = await logs.open(disk, **SMALL)
@@ -209,7 +207,6 @@ def test_the_compiled_cleaner_writes_the_same_bytes_in_steps_of_any_size(logs, s
         assert asyncio.run(play(True)) == expected
 
 
-@pytest.mark.skipif(not sifting.IS_COMPILED, reason="needs the compiled module")
 @pytest.mark.parametrize(
     ("codec", "value", "codecs_in_thread"),
     [(0, bytes(9_000), False), (4, b"v", False), (4, Random(1).randbytes(5_000), True), (4, bytes(300_000), True)],
