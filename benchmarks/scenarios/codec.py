@@ -1,4 +1,4 @@
-"""The record codecs alone, without a network: what one client process can encode and decode at most."""
+"""The record codec alone, without a network: what one client process can encode and decode at most."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import os
 import time
 from collections.abc import Callable
 
-from benchmarks.codecs import CODECS, using
 from benchmarks.figures import Figure
 from benchmarks.scenarios.plan import Plan
-from raftkafka.record.build import RecordFields, encode_records, encode_values
+from raftkafka.record.build import encode_records, encode_values
 from raftkafka.record.iterate import decode_records, decode_values
+from raftkafka.record.layout import RecordFields
 
 BATCH_BYTES = 128 << 10
 TIME_MS = 1_700_000_000_000
@@ -19,18 +19,11 @@ PROMISED_BY_CALLS = 1_500_000
 
 
 async def run(plan: Plan) -> list[Figure]:
-    """Measure both codecs. Targets apply to the compiled one with 100 B records, both in whole batches and with a call
-    per record.
-    """
-    figures = []
-    for codec in CODECS:
-        with using(codec):
-            for size in (100, 1024):
-                figures += _of_size(plan, codec, size, promised=codec == "compiled" and size == 100)
-    return figures
+    """Targets apply to 100 B records, both in whole batches and with a call per record."""
+    return [*_of_size(plan, 100, promised=True), *_of_size(plan, 1024, promised=False)]
 
 
-def _of_size(plan: Plan, codec: str, size: int, *, promised: bool) -> list[Figure]:
+def _of_size(plan: Plan, size: int, *, promised: bool) -> list[Figure]:
     count = BATCH_BYTES // (size + 10)
     equal = [os.urandom(size) for _ in range(count)]
     mixed = [value[: size - at % 20] for at, value in enumerate(equal)]
@@ -54,7 +47,7 @@ def _of_size(plan: Plan, codec: str, size: int, *, promised: bool) -> list[Figur
     by_calls = PROMISED_BY_CALLS if promised else None
     in_batches = PROMISED_IN_BATCHES if promised else None
     return [
-        _rate(plan, f"{codec}: {what} {size} B, {form}", count, one_batch, target)
+        _rate(plan, f"{what} {size} B, {form}", count, one_batch, target)
         for what, form, one_batch, target in (
             ("encode", "values of one size", lambda: encode_values(equal, timestamp_ms=1), in_batches),
             ("encode", "values of many sizes", lambda: encode_values(mixed, timestamp_ms=1), in_batches),

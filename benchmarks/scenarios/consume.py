@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from collections.abc import Awaitable, Callable
 
-from benchmarks.codecs import CODECS, using
 from benchmarks.figures import Figure
 from benchmarks.nodes import all_ready, bootstrap, cluster
 from benchmarks.scenarios.plan import Plan
@@ -38,20 +37,15 @@ async def run(plan: Plan) -> list[Figure]:
             large_values.runs.append(await _read(servers, "large", large, _values) * 1024 / 1e6)
         figures = [raw, large_values]
         await _read(servers, "small", small, _raw)  # the first reader finds cold pages
-        for codec in CODECS:
-            with using(codec):
-                figures += await _by_codec(plan, servers, small, codec, limit)
-        return figures
+        return figures + await _of_small_records(plan, servers, small, limit)
 
 
-async def _by_codec(plan: Plan, servers: str, small: int, codec: str, limit: float | None) -> list[Figure]:
-    """Throughput per client codec: values only, records, and one `async for` step per record."""
-    target = {"Python": 800_000, "compiled": 5_000_000}[codec]
-    values = Figure(name=f"consume values, 100 B, {codec} codec", unit="records/s", limit=LIMIT, target=target)
+async def _of_small_records(plan: Plan, servers: str, small: int, limit: float | None) -> list[Figure]:
+    """Throughput with values only, records, and one `async for` step per record."""
+    values = Figure(name="consume values, 100 B", unit="records/s", limit=LIMIT, target=5_000_000)
     values.limit_value = limit / 100 if limit else None
-    records = Figure(name=f"consume records, 100 B, {codec} codec", unit="records/s")
-    each = Figure(name=f"consume records, 100 B, {codec} codec, one at a time", unit="records/s")
-    each.target = 1_500_000 if codec == "compiled" else None
+    records = Figure(name="consume records, 100 B", unit="records/s")
+    each = Figure(name="consume records, 100 B, one at a time", unit="records/s", target=1_500_000)
     for _ in range(plan.runs):
         values.runs.append(await _read(servers, "small", small, _values))
         records.runs.append(await _read(servers, "small", small, _records))

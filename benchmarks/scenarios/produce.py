@@ -11,7 +11,6 @@ import os
 import time
 
 from benchmarks import pages
-from benchmarks.codecs import CODECS, using
 from benchmarks.figures import Figure
 from benchmarks.nodes import NodeProcess, all_ready, bootstrap, cluster
 from benchmarks.scenarios.plan import Plan
@@ -32,7 +31,7 @@ async def run(plan: Plan) -> list[Figure]:
             figures += await _bulk(plan, nodes, f"1 node, {policy}", promised=policy == "os")
             figures.append(await _sustained(plan, nodes, f"1 node, {policy}"))
             if policy == "os":
-                figures += await _by_codec(plan, nodes)
+                figures += await _of_small_records(plan, nodes)
     replicated = {"default_replication_factor": 3, "min_insync_replicas": 2}
     for policy in ("os", "group"):
         with cluster(3, parent=plan.directory, log_flush_policy=policy, **replicated) as nodes:
@@ -76,25 +75,19 @@ async def _sustained(plan: Plan, nodes: list[NodeProcess], where: str) -> Figure
     return figure
 
 
-async def _by_codec(plan: Plan, nodes: list[NodeProcess]) -> list[Figure]:
-    """Throughput per client codec, in bulk and with one call per record."""
-    figures = []
-    for codec in CODECS:
-        bulk = Figure(name=f"produce 100 B, {codec} codec", unit="records/s")
-        bulk.target = {"Python": 1_000_000, "compiled": 5_000_000}[codec]
-        single = Figure(name=f"produce 100 B, {codec} codec, a send for each", unit="records/s")
-        single.target = 1_500_000 if codec == "compiled" else None
-        with using(codec):
-            async with Producer(bootstrap(nodes)) as producer:
-                await produce(producer, "warm-up", 100, 10_000)
-                for number in range(plan.runs):
-                    records = plan.number(2_000_000)
-                    pages.prepare(plan.directory, records * 112)
-                    bulk.runs.append(records / await produce(producer, f"{codec}-{number}", 100, records))
-                    records = plan.number(300_000)
-                    single.runs.append(records / await _send_each(producer, f"{codec}-each-{number}", records))
-        figures += [bulk, single]
-    return figures
+async def _of_small_records(plan: Plan, nodes: list[NodeProcess]) -> list[Figure]:
+    """Throughput in bulk and with one call per record."""
+    bulk = Figure(name="produce 100 B", unit="records/s", target=5_000_000)
+    single = Figure(name="produce 100 B, a send for each", unit="records/s", target=1_500_000)
+    async with Producer(bootstrap(nodes)) as producer:
+        await produce(producer, "warm-up", 100, 10_000)
+        for number in range(plan.runs):
+            records = plan.number(2_000_000)
+            pages.prepare(plan.directory, records * 112)
+            bulk.runs.append(records / await produce(producer, f"small-{number}", 100, records))
+            records = plan.number(300_000)
+            single.runs.append(records / await _send_each(producer, f"each-{number}", records))
+    return [bulk, single]
 
 
 async def _send_each(producer: Producer, topic: str, records: int) -> float:

@@ -1,7 +1,7 @@
 """Decodes a whole batch into records.
 
-Layer 1, pure. `fixed_size` decodes batches of equal-sized records, and `walk` decodes all others. The public
-functions build their results from the columns. Use `header.iter_headers` to find the positions of several batches.
+Pure. This module verifies and decompresses a batch, and `walk` decodes its records.
+Use `header.iter_headers` to find the positions of several batches.
 
 Invariant (I15): malformed records raise `CorruptionError`. They never raise `IndexError` or yield a wrong record. The
 decompressed size of a batch is bounded.
@@ -9,21 +9,15 @@ decompressed size of a batch is bounded.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from functools import partial
-from itertools import repeat
-from typing import NamedTuple, cast
+from collections.abc import Iterable
+from typing import NamedTuple
 
 from raftkafka.model.errors import CorruptionError
 from raftkafka.record.codecs import Between
-from raftkafka.record.columns import Columns, Headers
-from raftkafka.record.compiled import read_records, read_values
 from raftkafka.record.compression import UNFOLDED_BYTES_MAX, decompress
-from raftkafka.record.fixed_size import read_equal
 from raftkafka.record.header import (
     HEADER_BYTES,
     LENGTH_OVERHEAD,
-    LOG_APPEND_TIME,
     NO_COMPRESSION,
     TRANSACTIONAL,
     BatchHeader,
@@ -31,7 +25,7 @@ from raftkafka.record.header import (
     crc_ok,
     read_header,
 )
-from raftkafka.record.walk import walk
+from raftkafka.record.walk import Headers, Walk
 
 
 class Record(NamedTuple):
@@ -54,9 +48,8 @@ def decode_values(
         ApiError: UNSUPPORTED_COMPRESSION_TYPE, or RECORD_LIST_TOO_LARGE if it decompresses to more than `max_bytes`.
     """
     header = _whole(buffer, position, check_crc)
-    section = _section(buffer, position, header, max_bytes)
-    values = read_values(*section, header.records_count, header.last_offset_delta)
-    return list(_columns(*section, header).values) if values is None else values
+    section, start, end = _section(buffer, position, header, max_bytes)
+    return Walk(section).values(start, end, header)
 
 
 def decode_pairs(
@@ -88,29 +81,7 @@ def decode_records(
 
 def records_in(section: bytes | memoryview, start: int, end: int, header: BatchHeader) -> list[Record]:
     """The uncompressed records in `section[start:end]`, which `header` describes. Raises CorruptionError."""
-    records = read_records(
-        section,
-        start,
-        end,
-        header.records_count,
-        header.last_offset_delta,
-        header.base_offset,
-        header.base_timestamp,
-        header.max_timestamp if header.attributes & LOG_APPEND_TIME else None,
-        Record,
-    )
-    if records is not None:
-        return records
-    columns = _columns(section, start, end, header)
-    if header.attributes & LOG_APPEND_TIME:
-        times: Sequence[int] | repeat[int] = repeat(header.max_timestamp)
-    elif columns.time_deltas is None:
-        times = repeat(header.base_timestamp)
-    else:
-        times = list(map(header.base_timestamp.__add__, columns.time_deltas))
-    keys = repeat(None) if columns.keys is None else columns.keys
-    headers = repeat(()) if columns.headers is None else columns.headers
-    return list(map(_new_record, zip(columns.offsets, times, keys, columns.values, headers, strict=False)))
+    return Walk(section).records(start, end, header, Record)
 
 
 def decode_following(
@@ -118,25 +89,23 @@ def decode_following(
 ) -> int:
     """Add the records of verified `batches` to `records`, while they fit `limit`. Return the number of batches.
 
-    It takes only those that continue the batch `last` without a gap and in its leader epoch, and that need no more than
-    the compiled code. `decode_records` decodes the others, or raises their errors.
+    It takes only those that continue the batch `last` without a gap and in its leader epoch, and that are neither
+    compressed nor malformed. `decode_records` decodes the others, or raises their errors.
     """
-    offset, taken = last.next_offset, 0
-    for position, (base, length, epoch, _, _, attributes, delta, time_ms, _, _, _, _, count) in batches:
+    walk, offset, taken = None, last.next_offset, 0
+    for position, header in batches:
+        base, length, epoch, _, _, attributes, delta, _, _, _, _, _, count = header
         if base != offset or count != delta + 1 or epoch != last.partition_leader_epoch:
             break
         if attributes & ~TRANSACTIONAL or len(records) + count > limit:
             break
-        start, end = position + HEADER_BYTES, position + LENGTH_OVERHEAD + length
-        if (more := read_records(buffer, start, end, count, delta, base, time_ms, None, Record)) is None:
-            break
-        records += more
+        walk = walk or Walk(buffer)
+        try:
+            records += walk.records(position + HEADER_BYTES, position + LENGTH_OVERHEAD + length, header, Record)
+        except CorruptionError:
+            break  # the records before this batch are delivered first
         offset, taken = offset + count, taken + 1
     return taken
-
-
-# namedtuple's own `_make` is a Python function; this is its C core.
-_new_record = cast(Callable[[tuple[object, ...]], Record], partial(tuple.__new__, Record))
 
 
 def _whole(buffer: Buffer, position: int, check_crc: bool) -> BatchHeader:
@@ -161,14 +130,3 @@ def _section(
     if isinstance(buffer, bytes):
         return buffer, start, end
     return memoryview(buffer)[start:end], 0, end - start
-
-
-def _columns(section: bytes | memoryview, start: int, end: int, header: BatchHeader) -> Columns:
-    section = bytes(section)
-    count = header.records_count
-    if count > (end - start) // 7:  # a record takes at least seven bytes
-        raise CorruptionError(f"{count} records in {end - start} bytes")
-    try:
-        return read_equal(section, start, end, header) or walk(section, start, end, header)
-    except (IndexError, ValueError) as error:
-        raise CorruptionError(f"malformed record in the batch at offset {header.base_offset}: {error}") from error

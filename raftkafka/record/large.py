@@ -9,10 +9,10 @@ from io import BytesIO
 from typing import Final, NamedTuple
 
 from raftkafka.model.slices import sliced, sliced_sparsely
-from raftkafka.record.columns import Headers
 from raftkafka.record.header import BatchHeader
 from raftkafka.record.iterate import Record
 from raftkafka.record.varint import VARINT_BYTES_MAX, VARLONG_BYTES_MAX, decode_varint
+from raftkafka.record.walk import Headers
 
 NAME_BYTES_MAX: Final = 64 << 10
 _COPIED_BYTES: Final = 256 << 10

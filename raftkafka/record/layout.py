@@ -1,174 +1,169 @@
-"""Encodes all records of a batch at once.
+"""Encodes the records of a batch, after room for its header (https://kafka.apache.org/documentation/#record).
 
-Layer 1, pure. The cost of a Python encoder depends on the number of objects that it creates per record. The most common
-batch (equal-sized values, one timestamp, no keys) needs none. The bytes between its values differ only in the offset
-delta, so one `join` lays out the batch and strided assignments fill in the deltas. Other batches are laid out column by
-column. Only headers, a mix of null and non-null fields, or distant timestamps need a loop.
+Pure. The buffer is allocated once, for the estimated size, and cut to what was written.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from functools import cache
-from operator import add
+from collections.abc import Sequence
 from typing import Final
 
+from raftkafka.compiled import objects
 from raftkafka.record.header import HEADER_BYTES
-from raftkafka.record.varint import (
-    DELTA_HIGH,
-    DELTA_LOW,
-    DELTA_ONE_BYTE,
-    ONE_BYTE_DELTAS,
-    REMEMBERED,
-    TWO_BYTE_DELTAS,
-    VARINTS,
-    encode_varint,
-)
 
 Headers = Sequence[tuple[str, bytes | None]]
 RecordFields = tuple[bytes | None, bytes | None, int, Headers]
 """`(key, value, timestamp in milliseconds since the epoch UTC, headers)`."""
 
-_NULL: Final = b"\x01"  # a length of -1
-_GAP: Final = bytes(HEADER_BYTES)  # room for the header
+RECORD_OVERHEAD_MAX: Final = 36
+"""The most bytes that a record without headers takes beyond its key and value."""
+
+_RECORD_OVERHEAD_MAX: Final = RECORD_OVERHEAD_MAX  # a C number, which other modules cannot import
+_HEADER_OVERHEAD_MAX: Final = 10
+_CHARACTER_BYTES_MAX: Final = 4
+_TIME_MAX: Final = 0x7FFF_FFFF_FFFF_FFFF
+_NO_HEADERS: Final = ()  # comparing with it is faster than asking for truth, and other empty headers work too
+_NULL: Final = 1  # the varint of the length -1
+_GAP: Final = bytes(HEADER_BYTES)
 
 
-def lay_out_equal(values: Sequence[bytes], size: int) -> bytearray:
-    """Encode at most 8,192 values of `size` bytes each with null keys, after space for the header."""
-    length = VARINTS[size]
-    # The bytes between two values: the header count of one record, then the length, attributes, timestamp delta, offset
-    # delta, null key and value length of the next.
-    short = b"".join((b"\0", VARINTS[size + len(length) + 5], b"\0\0", b"\0", _NULL, length))
-    first, last = [_GAP[:-1], *values[:ONE_BYTE_DELTAS]], b"\0"
-    count = len(values)
-    if count <= ONE_BYTE_DELTAS:
-        first[-1] += last
-    out = bytearray(short).join(first)
-    at = HEADER_BYTES - 1 + len(short) - len(length) - 2
-    out[at :: len(short) + size] = DELTA_ONE_BYTE[:count]
-    if count <= ONE_BYTE_DELTAS:
-        return out
-    long = b"".join((b"\0", VARINTS[size + len(length) + 6], b"\0\0", b"\0\0", _NULL, length))
-    at = len(out) + len(long) - len(length) - 3
-    # The first records go in as one item, so that this join copies the others once.
-    out = bytearray(long).join((out, *values[ONE_BYTE_DELTAS:-1], values[-1] + last))
-    stride = len(long) + size
-    out[at::stride] = DELTA_LOW[ONE_BYTE_DELTAS:count]
-    out[at + 1 :: stride] = DELTA_HIGH[ONE_BYTE_DELTAS:count]
+def estimated_size(key: bytes | None, value: bytes | None, headers: Headers = ()) -> int:
+    """An upper bound on the bytes that a record adds to a batch. It is cheap enough to call for every record."""
+    size = _RECORD_OVERHEAD_MAX
+    if key is not None:
+        size += objects.size_of(key)
+    if value is not None:
+        size += objects.size_of(value)
+    if headers is not _NO_HEADERS:
+        for name, content in headers:
+            size += _HEADER_OVERHEAD_MAX + _CHARACTER_BYTES_MAX * len(name)
+            if content is not None:
+                size += objects.size_of(content)
+    return size
+
+
+def lay_out_values(values: Sequence[bytes]) -> bytearray:
+    """Encode the values as records with one timestamp, null keys and no headers. Raises TypeError for other types.
+
+    The length of such a record is known in advance, which saves a third of the time that `_put_record` would take.
+    """
+    out = objects.unfilled(len(_GAP) + len(values) * _RECORD_OVERHEAD_MAX + objects.total_size(values))
+    at = objects.put_bytes(out, 0, _GAP)
+    for offset_delta, value in enumerate(values):
+        size = objects.size_of(value)
+        # The attributes, the time delta, the key and the number of headers take one byte each.
+        at = _put_varint(out, at, 4 + _length_size(offset_delta) + _length_size(size) + size)
+        out[at] = out[at + 1] = 0  # the attributes and the time delta
+        at = _put_varint(out, at + 2, offset_delta)
+        out[at] = _NULL  # the key
+        at = objects.put_bytes(out, _put_varint(out, at + 1, size), value)
+        out[at] = 0  # the number of headers
+        at += 1
+    del out[at:]
     return out
 
 
-def lay_out(keys: Sequence[bytes] | None, values: Sequence[bytes], time_deltas: Sequence[int] | None) -> bytearray:
-    """Encode headerless records column by column, after space for the batch header. Time deltas take one byte."""
-    count = len(values)
-    parts = [_GAP[:-1]]
-    start, width = 0, 1
-    while start < count:
-        stop = min(count, 1 << (7 * width - 1))  # offset deltas below this take `width` bytes
-        lengths = list(map(len, values[start:stop]))
-        sums: Iterable[int] = map(_field_bytes, lengths)
-        columns: list[Iterable[bytes]] = [(), _null_key_deltas(start, stop) if keys is None else _deltas(start, stop)]
-        if keys is not None:
-            key_lengths = list(map(len, keys[start:stop]))
-            sums = map(add, sums, map(_field_bytes, key_lengths), strict=False)
-            columns += (map(_varint, key_lengths), keys[start:stop])
-        if time_deltas is not None:
-            columns.insert(1, map(_varint, time_deltas[start:stop]))
-        fixed = width + 3 + (keys is None)  # attributes, time delta, header count; the null key
-        columns[0] = map(_openings(fixed, time_deltas is None), sums)
-        columns += (map(_varint, lengths), values[start:stop])
-        parts += _interleave(columns, stop - start)
-        start, width = stop, width + 1
-    parts.append(b"\0")
-    return bytearray().join(parts)
+def lay_out_records(records: Sequence[RecordFields]) -> tuple[bytearray, int, int]:
+    """Encode at least one record. Also return the first and the largest timestamp.
 
-
-def _interleave(columns: Sequence[Iterable[bytes]], count: int) -> list[bytes]:
-    stride = len(columns)
-    parts = [b""] * (stride * count)
-    for at, column in enumerate(columns):
-        parts[at::stride] = column
-    return parts
-
-
-def lay_out_one_by_one(records: Sequence[RecordFields], base_timestamp: int) -> bytearray:
-    """Encode arbitrary records after space for the header."""
-    parts = [_GAP]
-    varints = VARINTS
-    if len(records) == 1 and not records[0][3] and records[0][2] == base_timestamp:
-        # Fast path for producers that send one record at a time: the deltas and the header count are zero.
-        key, value = records[0][0], records[0][1]
-        keyed = _NULL if key is None else varints[len(key)] + key
-        valued = _NULL if value is None else varints[len(value)] + value
-        record = b"".join((b"\0\0\0", keyed, valued, b"\0"))
-        return bytearray().join((_GAP, varints[len(record)], record))
-    for delta, (key, value, timestamp, headers) in enumerate(records):
-        fields = [b"\0", varints[timestamp - base_timestamp], varints[delta]]
-        fields += (_NULL,) if key is None else (varints[len(key)], key)
-        fields += (_NULL,) if value is None else (varints[len(value)], value)
-        fields.append(varints[len(headers)])
-        for name, content in headers:
-            encoded = name.encode()
-            fields += (varints[len(encoded)], encoded)
-            fields += (_NULL,) if content is None else (varints[len(content)], content)
-        record = b"".join(fields)
-        parts += (varints[len(record)], record)
-    return bytearray().join(parts)
-
-
-class _Openings(dict[int, bytes]):
-    """Maps the encoded size of a key and value to the bytes before the record's first varying field.
-
-    These are the previous record's header count, the length, the attributes, and the time delta if it is zero.
+    Raises:
+        TypeError, ValueError: a record does not have the form of `RecordFields`.
+        OverflowError: a timestamp does not fit 64 bits.
     """
-
-    __slots__ = ("fixed_bytes", "tail")
-
-    def __init__(self, fixed_bytes: int, tail: bytes) -> None:
-        super().__init__()
-        self.fixed_bytes = fixed_bytes
-        self.tail = tail
-
-    def __missing__(self, field_bytes: int) -> bytes:
-        opening = b"\0" + encode_varint(field_bytes + self.fixed_bytes) + self.tail
-        if field_bytes < REMEMBERED:
-            self[field_bytes] = opening
-        return opening
-
-
-class _FieldBytes(dict[int, int]):
-    """Maps the size of a field to its size including the length prefix."""
-
-    __slots__ = ()
-
-    def __missing__(self, length: int) -> int:
-        taken = length + len(VARINTS[length])
-        if length < REMEMBERED:
-            self[length] = taken
-        return taken
+    size = len(_GAP)
+    for key, value, _, headers in records:
+        size += estimated_size(key, value, headers)
+    out = objects.unfilled(size)
+    at = objects.put_bytes(out, 0, _GAP)
+    base_ms = newest_ms = objects.int64(records[0][2])
+    for offset_delta, (key, value, timestamp, headers) in enumerate(records):
+        time_ms = objects.int64(timestamp)
+        newest_ms = max(newest_ms, time_ms)
+        at = _put_record(out, at, _time_delta(time_ms, base_ms), offset_delta, key, value, headers)
+    del out[at:]
+    return out, base_ms, newest_ms
 
 
-_varint = VARINTS.__getitem__
-_field_bytes = _FieldBytes().__getitem__
+def _time_delta(time_ms: int, base_ms: int) -> int:
+    """A difference beyond 64 bits wraps, as in Java. The broker then refuses the batch for its timestamps."""
+    if base_ms < 0 and time_ms > _TIME_MAX + base_ms:
+        return (time_ms - _TIME_MAX - 1) - (base_ms + _TIME_MAX + 1)
+    if base_ms > 0 and time_ms < base_ms - _TIME_MAX - 1:
+        return (time_ms + _TIME_MAX + 1) - (base_ms - _TIME_MAX - 1)
+    return time_ms - base_ms
 
 
-@cache  # at most a dozen entries: each offset delta width, with and without key and time
-def _openings(fixed_bytes: int, zero_time: bool) -> Callable[[int], bytes]:
-    return _Openings(fixed_bytes, b"\0\0" if zero_time else b"\0").__getitem__
+# Each of the following functions returns the position after what it wrote.
 
 
-@cache
-def _two_byte_deltas(tail: bytes) -> tuple[bytes, ...]:
-    return tuple(encode_varint(delta) + tail for delta in range(TWO_BYTE_DELTAS))
+def _put_record(  # noqa: PLR0917 - a C function has no keywords
+    out: bytearray,
+    start: int,
+    time_delta: int,
+    offset_delta: int,
+    key: bytes | None,
+    value: bytes | None,
+    headers: Headers,
+) -> int:
+    """The length comes first but is written last, so that the record need not be measured."""
+    # It nearly always takes as many bytes as that of its value. Otherwise the body moves.
+    body_at = start + (1 if value is None else _length_size(objects.size_of(value)))
+    out[body_at] = 0  # the attributes are unused
+    at = _put_varint(out, body_at + 1, time_delta)
+    at = _put_varint(out, at, offset_delta)
+    at = _put_field(out, at, key)
+    at = _put_field(out, at, value)
+    at = _put_varint(out, at, 0) if headers is _NO_HEADERS else _put_headers(out, at, headers)
+    length = at - body_at
+    if body_at != start + _length_size(length):
+        objects.move(out, start + _length_size(length), body_at, length)
+    return _put_varint(out, start, length) + length
 
 
-def _deltas(start: int, stop: int) -> Sequence[bytes]:
-    if stop <= TWO_BYTE_DELTAS:
-        return _two_byte_deltas(b"")[start:stop]
-    return list(map(encode_varint, range(start, stop)))
+def _put_headers(out: bytearray, at: int, headers: Headers) -> int:
+    at = _put_varint(out, at, len(headers))
+    for name, content in headers:
+        at = _put_varint(out, at, objects.text_size(name))
+        at = objects.put_text(out, at, name)
+        at = _put_field(out, at, content)
+    return at
 
 
-def _null_key_deltas(start: int, stop: int) -> Sequence[bytes]:
-    if stop <= TWO_BYTE_DELTAS:
-        return _two_byte_deltas(_NULL)[start:stop]
-    return [encode_varint(delta) + _NULL for delta in range(start, stop)]
+def _put_field(out: bytearray, at: int, content: bytes | None) -> int:
+    if content is None:
+        out[at] = _NULL
+        return at + 1
+    return objects.put_bytes(out, _put_varint(out, at, objects.size_of(content)), content)
+
+
+def _put_varint(out: bytearray, at: int, number: int) -> int:
+    """Write a zigzag varint. Nearly all take one or two bytes, so this part is small enough to be inlined."""
+    if 0 <= number < 1 << 6:
+        out[at] = number * 2
+        return at + 1
+    if 0 <= number < 1 << 13:
+        out[at] = (number & 0x3F) * 2 | 0x80
+        out[at + 1] = number >> 6
+        return at + 2
+    return _put_any_varint(out, at, number)
+
+
+def _put_any_varint(out: bytearray, at: int, number: int) -> int:
+    """The first byte has the sign and six bits: shifting the whole number could overflow."""
+    rest = ~number if number < 0 else number
+    byte = (rest & 0x3F) * 2 + (number < 0)
+    rest >>= 6
+    while rest:
+        out[at] = byte | 0x80
+        at += 1
+        byte = rest & 0x7F
+        rest >>= 7
+    out[at] = byte
+    return at + 1
+
+
+def _length_size(length: int) -> int:
+    """The number of bytes that `_put_varint` writes for a length."""
+    if length < 1 << 13:
+        return 1 if length < 1 << 6 else 2
+    return 3 if length < 1 << 20 else 4 if length < 1 << 27 else 5

@@ -1,15 +1,13 @@
-"""Zigzag varints of the record format, as tables: most lengths and offset deltas of a batch are small and repeat.
+"""Single zigzag varints of the record format.
 
-Layer 1, pure. The encoding is protobuf's sint32/sint64, which Kafka's records use
-(https://kafka.apache.org/documentation/#record). A table remembers a bounded number of small values only, so that untrusted
-sizes cannot make it grow.
+Pure. The encoding is protobuf's sint32/sint64, which Kafka's records use
+(https://kafka.apache.org/documentation/#record).
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-REMEMBERED: Final = 1 << 14
 VARINT_BYTES_MAX: Final = 5
 VARLONG_BYTES_MAX: Final = 10
 
@@ -25,28 +23,6 @@ def encode_varint(value: int) -> bytes:
         rest >>= 7
     out.append(rest)
     return bytes(out)
-
-
-class VarintTable(dict[int, bytes]):
-    """`table[value]` is the varint of `value`; small values are computed once."""
-
-    __slots__ = ()
-
-    def __missing__(self, value: int) -> bytes:
-        encoded = encode_varint(value)
-        if -REMEMBERED < value < REMEMBERED:
-            self[value] = encoded
-        return encoded
-
-
-VARINTS: Final = VarintTable()
-
-# Offset deltas 0 to 8191 as columns of bytes: a delta below 64 takes one byte, the others two, low bits first.
-ONE_BYTE_DELTAS: Final = 64
-TWO_BYTE_DELTAS: Final = 8192
-DELTA_ONE_BYTE: Final = bytes(range(0, 0x80, 2))
-DELTA_LOW: Final = bytes(range(0x80, 0x100, 2)) * 128
-DELTA_HIGH: Final = b"".join(bytes((high,)) * 64 for high in range(128))
 
 
 def decode_varint(buffer: bytes | memoryview, position: int, bytes_max: int) -> tuple[int, int]:

@@ -1,7 +1,7 @@
-"""Decodes any batch, one record at a time.
+"""Decodes the records of a batch into objects.
 
-Layer 1, pure. Bounds are checked by arithmetic: every field moves the position forward, and a record that does not end
-exactly where its length says is refused, whatever was read on the way.
+Pure. Bounds are checked by arithmetic: every field moves the position forward, and a record that does not end exactly
+where its length says is refused, whatever was read on the way.
 
 Three oddities that Kafka stores are read as well. A header name that is not UTF-8 gets replacement characters. Any
 negative length of a key or value means null. A batch that has a record for each of its offsets is numbered by position,
@@ -10,116 +10,187 @@ whatever its offset deltas say.
 
 from __future__ import annotations
 
-from raftkafka.record.columns import Columns, Headers
-from raftkafka.record.header import BatchHeader
+from typing import Any, Final, TypeVar
+
+from raftkafka.compiled import objects
+from raftkafka.model.errors import CorruptionError
+from raftkafka.record.header import LOG_APPEND_TIME, BatchHeader
 from raftkafka.record.varint import VARINT_BYTES_MAX, VARLONG_BYTES_MAX, decode_varint
 
+Headers = tuple[tuple[str, bytes | None], ...]
+_Record = TypeVar("_Record", bound=tuple[object, ...])
 
-def walk(section: bytes, at: int, end: int, header: BatchHeader) -> Columns:
-    """The columns of the records in `section[at:end]`.
+_RECORD_BYTES_MIN: Final = 7
+_NO_DELTA: Final = 0x7FFF_FFFF_FFFF_FFFF  # more than `Walk._varint` returns
+_VARINT_BYTES_MAX: Final = VARINT_BYTES_MAX
+_VARLONG_BYTES_MAX: Final = VARLONG_BYTES_MAX
 
-    Varints of one and two bytes are decoded inline, because function calls would take two thirds of the time.
 
-    Raises:
-        IndexError, ValueError: a record is malformed, or offsets do not ascend within a compacted batch.
-    """
-    offsets: list[int] = []
-    times: list[int] = []
-    keys: list[bytes | None] = []
-    values: list[bytes | None] = []
-    all_headers: list[Headers] = []
-    last_delta, previous = header.last_offset_delta, -1
-    is_full = header.records_count > last_delta
-    for number in range(header.records_count):
-        if (low := section[at]) < 0x80:
-            length = low >> 1
+class Walk:
+    """A position among the uncompressed records in a buffer. It may decode several batches, one after the other."""
+
+    def __init__(self, section: bytes | memoryview) -> None:
+        self._section = section
+        self._at = 0
+        self._stop = 0
+        """The end of the current record."""
+        self._end = 0
+        """The end of the current batch."""
+        self._last_delta = 0
+        self._is_full = False
+        """Whether every offset has a record."""
+        self._offset_delta = -1
+        self._time_delta = 0
+        self._long_time_at = -1
+        """The position of a time delta that is too long for `_time_delta`, or -1."""
+
+    def values(self, start: int, end: int, header: BatchHeader) -> list[bytes | None]:
+        """The values of the records in `section[start:end]`, which `header` describes. Raises CorruptionError."""
+        count = self._begin_batch(start, end, header)
+        values: list[bytes | None] = [None] * count
+        try:
+            for number in range(count):
+                self._begin_record()
+                self._pass_field()
+                values[number] = self._field()
+                self._end_record()
+            self._end_batch()
+        except (IndexError, ValueError) as error:
+            raise _malformed(header, error) from error
+        return values
+
+    def records(self, start: int, end: int, header: BatchHeader, kind: type[_Record]) -> list[_Record]:
+        """Like `values`. `kind` is a named tuple of the offset, timestamp, key, value and headers."""
+        count = self._begin_batch(start, end, header)
+        records: list[Any] = [None] * count
+        # These stay Python integers, because a sum may exceed 64 bits.
+        base_offset, base_ms = header.base_offset, header.base_timestamp
+        has_append_time = bool(header.attributes & LOG_APPEND_TIME)
+        offset, time_ms = base_offset - 1, header.max_timestamp if has_append_time else base_ms
+        time_delta = 0
+        try:
+            for number in range(count):
+                self._begin_record()
+                offset = offset + 1 if self._is_full else base_offset + self._offset_delta
+                if self._long_time_at >= 0 and not has_append_time:
+                    time_ms, time_delta = base_ms + self._long_time_delta(), _NO_DELTA
+                elif self._time_delta != time_delta and not has_append_time:
+                    time_ms, time_delta = base_ms + self._time_delta, self._time_delta
+                key, value = self._field(), self._field()
+                records[number] = objects.named_five(kind, offset, time_ms, key, value, self._end_record())
+            self._end_batch()
+        except (IndexError, ValueError) as error:
+            raise _malformed(header, error) from error
+        return records
+
+    def _begin_batch(self, start: int, end: int, header: BatchHeader) -> int:
+        """Return the number of records."""
+        count = header.records_count
+        if not 0 <= start <= end <= len(self._section):
+            raise CorruptionError(f"records from {start} to {end} in {len(self._section)} bytes")
+        if not 0 <= count <= (end - start) // _RECORD_BYTES_MIN:
+            raise CorruptionError(f"{count} records in {end - start} bytes")
+        self._at, self._end = start, end
+        self._last_delta = header.last_offset_delta
+        self._is_full = count > self._last_delta
+        self._offset_delta = -1
+        return count
+
+    def _end_batch(self) -> None:
+        if self._at != self._end:
+            raise ValueError(f"{self._end - self._at} bytes after the last record")
+
+    def _begin_record(self) -> None:
+        """Read up to the key."""
+        length = self._varint(_VARINT_BYTES_MAX)
+        if not _RECORD_BYTES_MIN - 1 <= length <= self._end - self._at:
+            raise _flaw("a record of {} bytes", length)
+        self._stop = self._at + length
+        time_at = self._at = self._at + 1  # the attributes are unused
+        self._time_delta = self._varint(_VARLONG_BYTES_MAX)
+        self._long_time_at = time_at if self._at - time_at == _VARLONG_BYTES_MAX else -1
+        delta = self._varint(_VARINT_BYTES_MAX)
+        if self._is_full:
+            delta = self._offset_delta + 1
+        elif not self._offset_delta < delta <= self._last_delta:
+            raise _flaw("offset delta {} after {}, the last is {}", delta, self._offset_delta, self._last_delta)
+        self._offset_delta = delta
+
+    def _long_time_delta(self) -> int:
+        encoded = objects.bytes_at(self._section, self._long_time_at, _VARLONG_BYTES_MAX)
+        return decode_varint(encoded, 0, _VARLONG_BYTES_MAX)[0]
+
+    def _end_record(self) -> Headers:
+        """Read what follows the value."""
+        count = self._varint(_VARINT_BYTES_MAX)
+        headers = self._headers(count) if count else ()
+        if self._at != self._stop:
+            raise _flaw("a record ends {} bytes before its length says", self._stop - self._at)
+        return headers
+
+    def _headers(self, count: int) -> Headers:
+        if not 0 <= count <= (self._stop - self._at) // 2:
+            raise ValueError(f"{count} headers in {self._stop - self._at} bytes")
+        headers: list[Any] = [None] * count
+        for number in range(count):
+            size = self._pass_field()
+            if size < 0:
+                raise ValueError("a header without a name")
+            name = objects.text_at(self._section, self._at - size, size)
+            headers[number] = objects.untracked((name, self._field()))
+        return objects.untracked(tuple(headers))
+
+    def _field(self) -> bytes | None:
+        size = self._pass_field()
+        return None if size < 0 else objects.bytes_at(self._section, self._at - size, size)
+
+    def _pass_field(self) -> int:
+        """Return the size of the field, which is negative for null."""
+        size = self._varint(_VARINT_BYTES_MAX)
+        if size >= 0:
+            if size > self._stop - self._at:
+                raise _flaw("a field of {} bytes where {} are left", size, self._stop - self._at)
+            self._at += size
+        return size
+
+    def _varint(self, bytes_max: int) -> int:
+        """Read a zigzag varint. Nearly all take one or two bytes, so this part is small enough to be inlined."""
+        at = self._at
+        low = self._section[at]
+        if low < 0x80:
+            self._at = at + 1
+            return (low >> 1) ^ -(low & 1)
+        high = self._section[at + 1]
+        if high < 0x80:
+            self._at = at + 2
+            return ((low & 0x7F) >> 1 | high * 0x40) ^ -(low & 1)
+        return self._long_varint(bytes_max)
+
+    def _long_varint(self, bytes_max: int) -> int:
+        """The bits of a tenth byte are left out, so that the result fits 63 bits."""
+        at = self._at
+        byte = self._section[at]
+        sign = -(byte & 1)
+        magnitude = (byte & 0x7F) >> 1
+        shift = 6
+        while byte >= 0x80:
             at += 1
-        elif (high := section[at + 1]) < 0x80:
-            length = (low & 0x7E | high << 7) >> 1
-            at += 2
-        else:
-            length, at = decode_varint(section, at, VARINT_BYTES_MAX)
-        stop = at + length
-        if low & 1 or length < 6 or stop > end:
-            raise ValueError(f"a record of {length} bytes")
-
-        at += 2
-        if (low := section[at - 1]) < 0x80:
-            time_delta = (low >> 1) ^ -(low & 1)
-        else:
-            time_delta, at = decode_varint(section, at - 1, VARLONG_BYTES_MAX)
-
-        if (low := section[at]) < 0x80:
-            delta = low >> 1
-            at += 1
-        elif (high := section[at + 1]) < 0x80:
-            delta = (low & 0x7E | high << 7) >> 1
-            at += 2
-        else:
-            delta, at = decode_varint(section, at, VARINT_BYTES_MAX)
-        if is_full:
-            delta = number
-        elif low & 1 or not previous < delta <= last_delta:
-            raise ValueError(f"offset delta {delta} after {previous}, the last is {last_delta}")
-        previous = delta
-
-        if (low := section[at]) == 1:
-            keys.append(None)
-            at += 1
-        elif low < 0x80 and not low & 1:
-            keys.append(section[at + 1 : (at := at + 1 + (low >> 1))])
-        else:
-            key, at = _field(section, at, stop)
-            keys.append(key)
-
-        if (low := section[at]) < 0x80 and not low & 1:
-            values.append(section[at + 1 : (at := at + 1 + (low >> 1))])
-        elif not low & 1 and (high := section[at + 1]) < 0x80:
-            values.append(section[at + 2 : (at := at + 2 + ((low & 0x7E | high << 7) >> 1))])
-        else:
-            value, at = _field(section, at, stop)
-            values.append(value)
-
-        if section[at]:
-            headers, at = _headers(section, at, stop)
-            if not all_headers:
-                all_headers = [()] * len(offsets)
-            all_headers.append(headers)
-        else:
-            at += 1
-            if all_headers:
-                all_headers.append(())
-        # Every field moved `at` forward, so this alone proves that none of them left the record.
-        if at != stop:
-            raise ValueError(f"a record ends {stop - at} bytes before its length says")
-        offsets.append(delta)
-        times.append(time_delta)
-    if at != end:
-        raise ValueError(f"{end - at} bytes after the last record")
-    base_offset = header.base_offset
-    if base_offset:
-        offsets = list(map(base_offset.__add__, offsets))
-    return Columns(offsets, times, keys, values, all_headers or None)
+            if at - self._at == bytes_max:
+                raise ValueError(f"a varint of more than {bytes_max} bytes at position {self._at}")
+            byte = self._section[at]
+            if shift < 62:
+                magnitude |= (byte & 0x7F) << shift
+            shift += 7
+        self._at = at + 1
+        return magnitude ^ sign
 
 
-def _field(section: bytes, at: int, stop: int) -> tuple[bytes | None, int]:
-    length, at = decode_varint(section, at, VARINT_BYTES_MAX)
-    if length < 0:
-        return None, at
-    if at + length > stop:
-        raise ValueError(f"a field of {length} bytes where {stop - at} are left")
-    return section[at : at + length], at + length
+def _flaw(message: str, first: int, second: int = 0, third: int = 0) -> ValueError:
+    """Formatting a message in place would make a method too large to be inlined."""
+    return ValueError(message.format(first, second, third))
 
 
-def _headers(section: bytes, at: int, stop: int) -> tuple[Headers, int]:
-    count, at = decode_varint(section, at, VARINT_BYTES_MAX)
-    if not 0 <= count <= (stop - at) // 2:
-        raise ValueError(f"{count} headers in {stop - at} bytes")
-    headers: list[tuple[str, bytes | None]] = []
-    for _ in range(count):
-        name, at = _field(section, at, stop)
-        if name is None:
-            raise ValueError("a header without a name")
-        content, at = _field(section, at, stop)
-        headers.append((name.decode(errors="replace"), content))
-    return tuple(headers), at
+def _malformed(header: BatchHeader, error: Exception) -> CorruptionError:
+    # Compiled code words an IndexError differently.
+    reason = "index out of range" if isinstance(error, IndexError) else error
+    return CorruptionError(f"malformed record in the batch at offset {header.base_offset}: {reason}")

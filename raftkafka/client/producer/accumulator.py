@@ -7,15 +7,14 @@ single batch that exceeds the limit alone, and for what the handlers of a consum
 from __future__ import annotations
 
 import asyncio
-from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Final
 
 from raftkafka.client.losses import Losses
 from raftkafka.client.outputs import Outputs
+from raftkafka.client.producer.appending import Room
 from raftkafka.client.producer.batch import PartitionQueue, ProducerBatch
 from raftkafka.client.producer.bulk import BulkDelivery
-from raftkafka.client.producer.compiled import Room
 from raftkafka.client.producer.futures import Waiter
 from raftkafka.client.types import BufferFullError, TopicPartition
 from raftkafka.model.errors import ApiError
@@ -35,17 +34,15 @@ class Accumulator(Room):
         losses: Losses,
         compression: int = NO_COMPRESSION,
     ) -> None:
+        super().__init__(memory_max_bytes)
         self.queues: dict[TopicPartition, PartitionQueue] = {}
         self._losses = losses
-        self.used_bytes = 0
         self.batch_size: Final = batch_size
-        self.max_bytes = memory_max_bytes
         self._delivery_timeout_s = delivery_timeout_s
         self._compression = compression
         self._incomplete: dict[ProducerBatch, None] = {}
         self.on_failure: Callable[[ApiError], ApiError] | None = None
         """Maps each batch failure to the error for its records. If set, the application may ignore their futures."""
-        self.waiters: deque[tuple[int, asyncio.Future[None]]] = deque()
         self._loop = asyncio.get_running_loop()
 
     def queue(self, topic_partition: TopicPartition) -> PartitionQueue:
@@ -76,13 +73,6 @@ class Accumulator(Room):
                 "wait for ready() before sending more, or raise buffer_memory"
             )
 
-    def reserve_now(self, size_bytes: int) -> bool:
-        """Like `reserve`, but return False instead of raising."""
-        if self.waiters or not self._fits(size_bytes):
-            return False
-        self.used_bytes += size_bytes
-        return True
-
     async def reserve_when_free(self, size_bytes: int) -> None:
         """Wait in FIFO order until `size_bytes` fit, then reserve them."""
         if self.reserve_now(size_bytes):
@@ -100,16 +90,12 @@ class Accumulator(Room):
 
     def release(self, size_bytes: int) -> None:
         self.used_bytes -= size_bytes
-        while self.waiters and self._fits(self.waiters[0][0]):
+        while self.waiters and self.fits(self.waiters[0][0]):
             granted_bytes, waiter = self.waiters.popleft()
             self.used_bytes += granted_bytes
             if waiter.done():  # just cancelled: the waiter releases its own reservation
                 continue
             waiter.set_result(None)
-
-    def _fits(self, size_bytes: int) -> bool:
-        """An empty buffer takes a batch of any size, so that nothing waits for ever."""
-        return self.used_bytes + size_bytes <= self.max_bytes or not self.used_bytes
 
     # Batches
 
@@ -117,13 +103,11 @@ class Accumulator(Room):
         """Add a record whose bytes are reserved. Return True if a batch was opened or filled, to wake the sender."""
         waiting = queue.waiting
         batch = waiting[-1] if waiting else None
-        opened = batch is None or not batch.open or batch.size_bytes + size_bytes > self.batch_size
+        opened = batch is None or not batch.takes(size_bytes, self.batch_size)
         if batch is None or opened:
             self.used_bytes += HEADER_BYTES
             batch = self._new_batch(queue)
-        batch.outcome.adopt(len(batch.records), future)
-        batch.records.append(record)
-        batch.size_bytes += size_bytes
+        batch.outcome.adopt(batch.add(record, size_bytes), future)
         return opened or batch.size_bytes >= self.batch_size
 
     def append_encoded(self, queue: PartitionQueue, encoded: bytearray, record_count: int, bulk: BulkDelivery) -> None:

@@ -14,14 +14,13 @@ from typing import Final, NamedTuple
 
 from raftkafka.client.connection.pool import Channel
 from raftkafka.client.losses import Losses
-from raftkafka.client.producer.compiled import Filling
+from raftkafka.client.producer.appending import Filling
 from raftkafka.client.producer.futures import Outcome
 from raftkafka.client.types import UNKNOWN_OFFSET, TopicPartition
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.ids import NO_PRODUCER_ID, LeaderEpoch, ProducerId, TopicId
 from raftkafka.record.build import encode_records
-from raftkafka.record.header import HEADER_BYTES, TRANSACTIONAL, read_header, set_attributes, set_producer
-from raftkafka.record.layout import RecordFields
+from raftkafka.record.header import TRANSACTIONAL, read_header, set_attributes, set_producer
 from raftkafka.replica.producer_entry import BATCHES_REMEMBERED, sequence_after
 
 PRODUCER_EPOCH_MAX: Final = (1 << 15) - 1
@@ -49,13 +48,10 @@ class ProducerBatch(Filling):
     )
 
     def __init__(self, *, created: float, deadline: float, compression: int, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__(Outcome(loop))
         self.created = created
         self.deadline = deadline
-        self.records: list[RecordFields] = []
-        self.outcome = Outcome(loop)
         self._held_count = 0
-        self.size_bytes = HEADER_BYTES
-        """An upper bound of the encoded size until `encode`; it is what counts against the memory bound."""
         self.sent = False
         """True once a request carried it: from then on a failure leaves the outcome unknown (I18)."""
         self.doubtful = False
@@ -64,7 +60,6 @@ class ProducerBatch(Filling):
         """Producer id, epoch and base sequence. None before the first send, or without idempotence."""
         self.on_done: OnDone | None = None
         self._compression = compression
-        self.encoded: bytearray | None = None
         self._finished: asyncio.Future[None] | None = None
 
     def finished(self) -> asyncio.Future[None]:

@@ -7,7 +7,6 @@ record's future is initialized on first use. Until then it only knows its place 
 from __future__ import annotations
 
 import asyncio
-from array import array
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextvars import Context
 from typing import Any, Final, Protocol, Self
@@ -125,7 +124,7 @@ class Outcome(Pending):
         if log_append_time_ms < 0:
             # Keep only the timestamps, so that a future does not keep the records' bytes alive.
             single = len(records) == 1  # skips a comprehension, which would double the cost
-            self._times = (records[0][2],) if single else array("q", [record[2] for record in records])
+            self._times = (records[0][2],) if single else [record[2] for record in records]
         # Resolve in send order, regardless of the order of first use.
         for index in sorted(futures) if len(futures) > 1 else futures:
             if not futures[index].done():

@@ -5,15 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from random import Random
 
-from raftkafka.client.producer.compiled import Sticky, murmur2
+from raftkafka.client.producer.appending import Sticky, partition_by_key
+
+__all__ = ["Partitioner", "StickyChoice", "partition_by_key"]
 
 Partitioner = Callable[[bytes, int], int]
 """`(key, partition count) -> partition`, for records that have a key."""
-
-
-def partition_by_key(key: bytes, partitions: int) -> int:
-    """The partition that the Java client would choose, so that producers of both kinds agree."""
-    return (murmur2(key) & 0x7FFFFFFF) % partitions
 
 
 class StickyChoice(Sticky):
@@ -25,16 +22,14 @@ class StickyChoice(Sticky):
     __slots__ = ("_random",)
 
     def __init__(self, *, switch_bytes: int, random: Random) -> None:
-        self.switch_bytes = switch_bytes
+        super().__init__(switch_bytes)
         self._random = random
-        self.current = -1
-        self.given_bytes = 0
 
     def choose(self, size_bytes: int, partitions: int, available: Callable[[], Sequence[int]]) -> int:
         """Return the partition for the next `size_bytes`. `available` lists those with a leader; only a switch calls
         it.
         """
-        if self.given_bytes >= self.switch_bytes or not 0 <= self.current < partitions:
+        if not self.stays(partitions):
             candidates = available() or range(partitions)
             others = [partition for partition in candidates if partition != self.current]
             self.current = self._random.choice(others or candidates)

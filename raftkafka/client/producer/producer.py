@@ -29,6 +29,7 @@ from raftkafka.client.connection.security import SecurityOptions, client_securit
 from raftkafka.client.losses import Losses
 from raftkafka.client.outputs import AT_WORK, WATCHING, Outputs, outputs_here
 from raftkafka.client.producer.accumulator import Accumulator
+from raftkafka.client.producer.appending import checked_record
 from raftkafka.client.producer.bulk import BulkDelivery, encode_chunk, records_per_chunk
 from raftkafka.client.producer.due_times import Delay, checked_schedule, due_ms_of, with_due_time
 from raftkafka.client.producer.ending import flush_to_end
@@ -50,7 +51,7 @@ from raftkafka.client.types import (
     TopicPartition,
     WallClock,
 )
-from raftkafka.client.validation import checked_record, checked_topic
+from raftkafka.client.validation import checked_topic
 from raftkafka.model.api.groups import KEY_TYPE_TRANSACTION
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
@@ -209,6 +210,7 @@ class Producer(Transactional):
             partitioner=self._partitioner,
             random=self._random,
             now_ms=self._now_ms,
+            admit=self._admit,
             max_block_s=self._max_block_s,
             losses=self._losses,
         )
@@ -386,18 +388,14 @@ class Producer(Transactional):
         if delay is not None or at is not None:
             topic, headers = self._for_later(topic, headers, delay, at)
         try:
-            route = self._routes[topic]  # faster than `get`
+            route: Route | None = self._routes[topic]  # faster than `get`
         except KeyError:
-            delivery = None
+            route = None
+        if route is not None and get_ident() == self._thread.ident:
+            delivery = route.append(value, key, partition, timestamp_ms, headers)
         else:
-            delivery = (
-                route.append(value, key, partition, timestamp_ms, headers)
-                if get_ident() == self._thread.ident
-                else None
-            )
-        if delivery is None:
             record = checked_record(key, value, self._clock.now_ms() if timestamp_ms is None else timestamp_ms, headers)
-            delivery = self._send_slowly(topic, partition, record)
+            delivery = self._admit(topic, partition, record)
         if ((watching := _watching()) or AT_WORK) and watching is not delivery.outcome.watching:
             self._count_among_outputs(delivery.outcome)
         return delivery
@@ -415,7 +413,8 @@ class Producer(Transactional):
         self._accumulator.overdraw(size_bytes)
         self._routing.take(topic, partition, record, size_bytes, waiter)
 
-    def _send_slowly(self, topic: str, partition: int | None, record: RecordFields) -> Delivery[RecordMetadata]:
+    def _admit(self, topic: str, partition: int | None, record: RecordFields) -> Delivery[RecordMetadata]:
+        """Accept or refuse a record that needs more than a place in an open batch."""
         size_bytes = estimated_size(record[0], record[1], record[3])
         self._check(topic, partition, size_bytes)
         if outputs := _watching():

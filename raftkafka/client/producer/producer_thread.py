@@ -23,13 +23,13 @@ from functools import partial
 from typing import Any, Final, NamedTuple
 
 from raftkafka.client.outputs import AT_WORK, WATCHING, Outputs, outputs_here
+from raftkafka.client.producer.appending import checked_record
 from raftkafka.client.producer.due_times import Delay
 from raftkafka.client.producer.log_relay import HANDLED_LINE, LogRelay, Subject
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.producer.receipt import Receipt
 from raftkafka.client.producer.thread_losses import SendingThread, ThreadLosses
 from raftkafka.client.types import BufferFullError, Headers, NotRunningError, RecordMetadata, WrongThreadError
-from raftkafka.client.validation import checked_record
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.limited_log import LimitedLog
 from raftkafka.record.build import estimated_size

@@ -6,6 +6,7 @@ Invariant: a route is cached only while records may be sent, because a record wi
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from random import Random
 from typing import TYPE_CHECKING
 
@@ -13,11 +14,12 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.losses import Losses
 from raftkafka.client.producer.accumulator import Accumulator
 from raftkafka.client.producer.awaiting_metadata import AwaitingMetadata
-from raftkafka.client.producer.futures import Waiter
+from raftkafka.client.producer.futures import Delivery, Waiter
 from raftkafka.client.producer.partitioner import Partitioner, StickyChoice
 from raftkafka.client.producer.schedules import Schedules
 from raftkafka.client.producer.sender import Sender
 from raftkafka.client.producer.topic_route import Route
+from raftkafka.client.types import RecordMetadata
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.layout import RecordFields
 
@@ -28,8 +30,8 @@ if TYPE_CHECKING:
 class Routing:
     """The routes of a running producer's topics, and the records that wait until their topic's partitions are known.
 
-    `routes` is the cache of routes by topic. The producer reads it directly, so that its fast path needs no call.
-    `targets` is that of `Schedules`.
+    `routes` is the cache of routes by topic. The producer reads it directly, so that `send` needs no call.
+    `targets` is that of `Schedules`. `admit` takes the topic, the partition and a record that joins no open batch.
     """
 
     def __init__(
@@ -44,6 +46,7 @@ class Routing:
         partitioner: Partitioner,
         random: Random,
         now_ms: Callable[[], int] | None,
+        admit: Callable[[str, int | None, RecordFields], Delivery[RecordMetadata]],
         max_block_s: float,
         losses: Losses,
     ) -> None:
@@ -55,6 +58,7 @@ class Routing:
         self._partitioner = partitioner
         self._random = random
         self._now_ms = now_ms
+        self._admit = admit
         self._max_block_s = max_block_s
         self._sticky: dict[str, StickyChoice] = {}
         """The partition that gets each topic's keyless records. It outlasts the topic's routes."""
@@ -109,7 +113,8 @@ class Routing:
         if sticky is None:
             sticky = StickyChoice(switch_bytes=self._accumulator.batch_size, random=self._random)
             self._sticky[topic] = sticky
-        route = Route(view, self._accumulator, sticky, self._partitioner, self._now_ms)
+        admit = partial(self._admit, topic)
+        route = Route(view, self._accumulator, sticky, self._partitioner, now_ms=self._now_ms, admit=admit)
         if self._may_cache and (self._transactions is None or self._transactions.is_open):
             self._routes[topic] = route
         return route

@@ -8,9 +8,8 @@ from operator import index
 
 from raftkafka.client.connection.cluster_view import TopicView
 from raftkafka.client.producer.accumulator import Accumulator
+from raftkafka.client.producer.appending import Admit, Appender
 from raftkafka.client.producer.batch import PartitionQueue, ProducerBatch
-from raftkafka.client.producer.compiled import Appender
-from raftkafka.client.producer.futures import LazyDelivery
 from raftkafka.client.producer.partitioner import Partitioner, StickyChoice, partition_by_key
 from raftkafka.client.types import TopicPartition
 
@@ -35,7 +34,9 @@ class Route:
         accumulator: Accumulator,
         sticky: StickyChoice,
         partitioner: Partitioner,
+        *,
         now_ms: Callable[[], int] | None,
+        admit: Admit,
     ) -> None:
         self.partitions = len(view.partitions)
         self._view = view
@@ -44,12 +45,16 @@ class Route:
         self._partitioner = partitioner
         self._queues: dict[int, PartitionQueue] = {}
         self._waiting: list[deque[ProducerBatch] | None] = [None] * self.partitions
-        hashes_keys = partitioner is partition_by_key
         appender = Appender(
-            self._waiting, accumulator, sticky, hashes_keys, accumulator.batch_size, LazyDelivery, now_ms
+            queues=self._waiting,
+            room=accumulator,
+            sticky=sticky,
+            hashes_keys=partitioner is partition_by_key,
+            batch_size=accumulator.batch_size,
+            now_ms=now_ms,
+            admit=admit,
         )
         self.append = appender.append
-        """The fast path."""
 
     def queue(self, key: bytes | None, size_bytes: int) -> PartitionQueue:
         """Choose the queue by key, or the sticky partition for a keyless record."""

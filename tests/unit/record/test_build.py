@@ -1,13 +1,12 @@
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.build import encode_records, encode_values, estimated_size
 from raftkafka.record.header import GZIP, HEADER_BYTES, read_header, set_producer
 from raftkafka.record.iterate import decode_records, decode_values
-from raftkafka.record.layout import RecordFields, lay_out, lay_out_equal, lay_out_one_by_one
-from tests.support.example_counts import examples
+from raftkafka.record.layout import RecordFields
 
 NOW = 1_700_000_000_000
 names = st.text(max_size=8)
@@ -17,9 +16,6 @@ fields = st.tuples(
     contents,
     st.integers(min_value=-(10**6), max_value=10**6).map(NOW.__add__),
     st.lists(st.tuples(names, contents), max_size=3).map(tuple),
-)
-same_sort = st.tuples(  # records that the columnar path accepts: no nulls, no headers, close timestamps
-    st.binary(max_size=100), st.binary(max_size=300), st.integers(min_value=NOW, max_value=NOW + 60), st.just(())
 )
 
 
@@ -32,34 +28,11 @@ def test_any_records_come_back(records: list[RecordFields]) -> None:
     assert read_header(batch).max_timestamp == max(time for _, _, time, _ in records)
 
 
-@given(st.lists(same_sort, min_size=1, max_size=150))
-def test_columns_write_what_the_loop_writes(records: list[RecordFields]) -> None:
-    base = records[0][2]
-    keys, values, times, _ = zip(*records, strict=True)
-    deltas = [time - base for time in times]
-    assert lay_out(keys, values, deltas) == lay_out_one_by_one(records, base)
-    without_keys: list[RecordFields] = [(None, value, time, ()) for value, time in zip(values, times, strict=True)]
-    assert lay_out(None, values, deltas) == lay_out_one_by_one(without_keys, base)
-    at_once: list[RecordFields] = [(key, value, base, ()) for key, value in zip(keys, values, strict=True)]
-    assert lay_out(keys, values, None) == lay_out_one_by_one(at_once, base)
-
-
-@settings(max_examples=examples(60))
-@given(
-    count=st.sampled_from([1, 2, 63, 64, 65, 66, 127, 128, 129, 1000]),
-    size=st.integers(min_value=0, max_value=70) | st.sampled_from([8180, 8184, 8185, 8192, 8193]),
-)
-def test_equal_values_are_written_as_by_the_loop(count: int, size: int) -> None:
-    values = [bytes((at % 251,)) * size for at in range(count)]
-    assert lay_out_equal(values, size) == lay_out_one_by_one([(None, value, NOW, ()) for value in values], NOW)
-
-
 @pytest.mark.long
 @pytest.mark.parametrize("count", [8191, 8192, 8193])
 def test_offset_deltas_of_three_bytes(count: int) -> None:
     values = [b"ab"] * count
     batch = encode_values(values, timestamp_ms=NOW)
-    assert batch[HEADER_BYTES:] == lay_out_one_by_one([(None, b"ab", NOW, ())] * count, NOW)[HEADER_BYTES:]
     assert decode_values(batch) == values
     keyed: list[RecordFields] = [(b"k%d" % at, b"v", NOW, ()) for at in range(count)]
     back = decode_records(encode_records(keyed))

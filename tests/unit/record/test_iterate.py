@@ -8,11 +8,9 @@ from hypothesis import strategies as st
 
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.record.build import encode_records, encode_values
-from raftkafka.record.fixed_size import read_equal
 from raftkafka.record.header import GZIP, HEADER_BYTES, iter_headers, read_header
-from raftkafka.record.iterate import decode_pairs, decode_records, decode_values
+from raftkafka.record.iterate import decode_following, decode_pairs, decode_records, decode_values
 from raftkafka.record.layout import RecordFields
-from raftkafka.record.walk import walk
 from tests.support.example_counts import examples
 
 NOW = 1_700_000_000_000
@@ -40,7 +38,7 @@ def rebuilt(section: bytes, count: int, last_delta: int | None = None, attribute
     value_bytes=st.sampled_from([0, 1, 40, 63, 64, 100, 200]),
     times=st.booleans(),
 )
-def test_both_ways_of_reading_agree(count: int, key_bytes: int | None, value_bytes: int, times: bool) -> None:
+def test_records_of_one_shape_come_back(count: int, key_bytes: int | None, value_bytes: int, times: bool) -> None:
     records: list[RecordFields] = [
         (
             None if key_bytes is None else bytes((at % 256,)) * key_bytes,
@@ -51,14 +49,7 @@ def test_both_ways_of_reading_agree(count: int, key_bytes: int | None, value_byt
         for at in range(count)
     ]
     batch = bytes(encode_records(records, base_offset=77))
-    header = read_header(batch)
-    columns = read_equal(batch, HEADER_BYTES, len(batch), header)
-    assert columns is not None
-    walked = walk(batch, HEADER_BYTES, len(batch), header)
-    assert list(columns.offsets) == walked.offsets
-    assert (columns.time_deltas or [0] * count) == walked.time_deltas
-    assert (columns.keys or [None] * count) == walked.keys
-    assert columns.values == walked.values
+    assert [record.offset for record in decode_records(batch)] == list(range(77, 77 + count))
     assert [record[1:3] for record in decode_pairs(batch)] == [record[:2] for record in records]
     assert [record.timestamp_ms for record in decode_records(memoryview(batch))] == [record[2] for record in records]
 
@@ -80,10 +71,7 @@ def test_damage_behind_a_valid_checksum_is_corruption_or_other_records(
     except CorruptionError:
         return
     assert len(records) == header.records_count
-    # If the fast path accepts a batch, the careful path reads the same records.
-    walked = walk(bytes(damaged), HEADER_BYTES, len(damaged), header)
-    assert [record.value for record in records] == walked.values
-    assert [record.offset for record in records] == walked.offsets
+    assert decode_values(damaged, check_crc=False) == [record.value for record in records]
 
 
 @given(st.binary(max_size=120), st.integers(min_value=0, max_value=40))
@@ -115,6 +103,16 @@ def test_a_flipped_bit_is_corruption(batch: bytearray, at: int) -> None:
 def test_batches_at_positions() -> None:
     buffer = EQUAL + KEYED
     assert [len(decode_values(buffer, position)) for position, _ in iter_headers(buffer)] == [150, 150]
+
+
+def test_following_batches_end_before_a_malformed_one() -> None:
+    first, second, third = (encode_values([b"a"], timestamp_ms=NOW, base_offset=at) for at in range(3))
+    third[HEADER_BYTES] = 1
+    buffer = memoryview(first + second + third)
+    (_, last), *following = iter_headers(buffer)
+    records = decode_records(buffer)
+    assert decode_following(buffer, last, following, records, 10) == 1
+    assert [record.offset for record in records] == [0, 1]
 
 
 def test_offsets_that_compaction_left() -> None:

@@ -8,7 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftkafka.client.producer.partitioner import StickyChoice, murmur2, partition_by_key
+from raftkafka.client.producer.appending import murmur2
+from raftkafka.client.producer.partitioner import StickyChoice, partition_by_key
 from tests.support.paths import GOLDEN
 
 
