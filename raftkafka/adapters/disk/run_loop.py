@@ -23,6 +23,7 @@ _CHAIN_MAX: Final = 32
 """Python's lists need the GIL, so the reads of one call are linked instead. This bounds the depth of their recursion."""
 _HEADER_BYTES: Final = header.HEADER_BYTES
 _NOT_CACHED: Final = errno.EAGAIN
+_NO_BUFFER: Final = bytearray()
 
 
 class StretchRead:
@@ -52,7 +53,7 @@ class StretchRead:
     def _read(self, may_wait: bool) -> int:
         """Returns 0 or an errno."""
         filled = 0  # the bytes of the stretch that have been read
-        while 0 < self._check.following <= self._limit - self._check.size:
+        while self._can_grow():
             verified = self._check.size
             start = verified if self._keeps else 0  # where the buffer has the bytes that follow the run
             count = self._fill(start + filled - verified, filled, may_wait)
@@ -63,9 +64,12 @@ class StretchRead:
                 return 0 if may_wait else _NOT_CACHED
             filled += count
             added = self._check.extend(self._buffer, start, filled - verified)
-            if added and not self._keeps:
+            if added and not self._keeps and self._can_grow():
                 system.copy(self._buffer, 0, self._buffer, added, filled - verified - added)
         return 0
+
+    def _can_grow(self) -> bool:
+        return 0 < self._check.following <= self._limit - self._check.size
 
     def _fill(self, at: int, filled: int, may_wait: bool) -> int:
         stop = filled + _PIECE_BYTES
@@ -88,9 +92,6 @@ class StretchRead:
         records = self._records
         del records[self._check.size :]
         return self._check.run(), records.take_bytes()
-
-
-_NO_BUFFER: Final = bytearray()
 
 
 def read_all(reads: Sequence[StretchRead], may_wait: bool) -> None:

@@ -1,9 +1,10 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport checksum
+from raftkafka.compiled cimport big_endian, checksum
 
-cdef int64_t _DAMAGED, _HEADER_BYTES, _LENGTH_OVERHEAD, _CRC_START, _MAGIC, _TWO_TO_32
+cdef int64_t _DAMAGED, _HEADER_BYTES, _LENGTH_OVERHEAD, _CRC_START, _MAGIC
+cdef const int64_t[::1] _NO_EPOCHS
 
 @cython.final
 cdef class RunCheck:
@@ -20,6 +21,3 @@ cdef class RunCheck:
     cdef inline int64_t _epoch_at(self, int64_t offset) except? -2 nogil
     cdef inline void _add(self, int64_t base_offset, int64_t last_delta, int64_t batch_size) noexcept nogil
     cpdef tuple run(self)
-
-cdef int64_t _uint32(const unsigned char[::1] buffer, int64_t at) except -1 nogil
-cdef int64_t _int32(const unsigned char[::1] buffer, int64_t at) except? -2 nogil

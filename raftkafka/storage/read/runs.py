@@ -7,7 +7,7 @@ checksum does not cover offset and epoch, so both are compared with their expect
 from struct import Struct, pack
 from typing import Final
 
-from raftkafka.compiled import checksum
+from raftkafka.compiled import big_endian, checksum
 from raftkafka.ports.disk import Bytes, Run, RunRead
 from raftkafka.record import header
 from raftkafka.replica.epochs import EpochHistory
@@ -20,7 +20,6 @@ _HEADER_BYTES: Final = header.HEADER_BYTES
 _LENGTH_OVERHEAD: Final = header.LENGTH_OVERHEAD
 _CRC_START: Final = header.CRC_START
 _MAGIC: Final = header.MAGIC
-_TWO_TO_32: Final = 1 << 32
 
 _RULES: Final = Struct("=4q")
 """The arguments of `RunCheck.begin`. Pairs of a start offset and an epoch follow them."""
@@ -84,21 +83,21 @@ class RunCheck:
         added = 0
         while size - added >= _HEADER_BYTES:
             batch = at + added
-            base_offset = _int32(buffer, batch) * _TWO_TO_32 + _uint32(buffer, batch + 4)
-            batch_size = _int32(buffer, batch + 8) + _LENGTH_OVERHEAD
-            last_delta = _int32(buffer, batch + 23)
+            base_offset = big_endian.int64(buffer, batch)
+            batch_size = big_endian.int32(buffer, batch + 8) + _LENGTH_OVERHEAD
+            epoch = big_endian.int32(buffer, batch + 12)
+            crc = big_endian.uint32(buffer, batch + 17)
+            last_delta = big_endian.int32(buffer, batch + 23)
             self.following = _DAMAGED
             if buffer[batch + 16] != _MAGIC or batch_size < _HEADER_BYTES or last_delta < 0:
                 break
-            if not self._continues(base_offset, last_delta) or _int32(buffer, batch + 12) != self._epoch_at(
-                base_offset
-            ):
+            if not self._continues(base_offset, last_delta) or epoch != self._epoch_at(base_offset):
                 break
             if batch_size > size - added:
                 self.following = batch_size
                 break
             # The checksum comes before the end: a damaged batch may appear to extend past it.
-            if checksum.crc32c(buffer, batch + _CRC_START, batch_size - _CRC_START) != _uint32(buffer, batch + 17):
+            if checksum.crc32c(buffer, batch + _CRC_START, batch_size - _CRC_START) != crc:
                 break
             if base_offset >= self._end - last_delta:
                 self.following = 0
@@ -127,14 +126,6 @@ class RunCheck:
 
     def run(self) -> Run:
         return self.size, self.first_offset, self.next_offset, self.following, self.empty_batches
-
-
-def _uint32(buffer: Bytes, at: int) -> int:
-    return ((buffer[at] * 256 + buffer[at + 1]) * 256 + buffer[at + 2]) * 256 + buffer[at + 3]
-
-
-def _int32(buffer: Bytes, at: int) -> int:
-    return _uint32(buffer, at) - (_TWO_TO_32 if buffer[at] > 127 else 0)
 
 
 def run_in(chunk: Bytes, rules: bytes) -> Run:
