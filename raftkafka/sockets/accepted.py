@@ -31,6 +31,8 @@ class SocketGroup:
         self.poller = new_poller()
         self.scratch = memoryview(bytearray(SCRATCH_BYTES))
         """Receives the bytes that are discarded or copied at once."""
+        self.encrypting: set[AcceptedSocket] = set()
+        """The sockets with TLS that have more to send, and have taken all of their last step."""
         self.is_closed = False
         self._open: set[AcceptedSocket] = set()
 

@@ -20,6 +20,10 @@ Buffer = bytes | bytearray | memoryview
 
 STEP_BYTES: Final = 256 << 10
 """The loop sends no more than this for a connection before it serves others."""
+TLS_TURN_BYTES: Final = 128 << 10
+"""The backlogs of a port's connections with TLS share this much in each turn of the loop, which encrypts them."""
+TLS_STEP_MIN_BYTES: Final = 32 << 10
+"""A smaller share would spend more time on system calls than on encryption."""
 HIGH_BYTES: Final = 64 << 10
 CLOSE_TIMEOUT_S: Final = 30.0
 
@@ -174,6 +178,7 @@ class SocketTransport(asyncio.Transport):
             self._unsent_bytes -= count
             if count < len(step):
                 self._queue.appendleft(memoryview(step)[count:])
+            self._note_backlog(has_one=count == len(step) and self._unsent_bytes > 0)
             # If the socket has room, the wait only lets the loop serve others.
             self._poll(reads=self._is_watching, writes=self._unsent_bytes > 0)
             if self._unsent_bytes:
@@ -199,6 +204,7 @@ class SocketTransport(asyncio.Transport):
             return
         self._error, self._unsent_bytes = error.with_traceback(None), 0
         self._queue.clear()
+        self._note_backlog(has_one=False)
         self.accepted.shut_down(socket.SHUT_RDWR)
         self._poll(reads=self._is_watching, writes=False)
         self._resume_writing()
@@ -214,9 +220,21 @@ class SocketTransport(asyncio.Transport):
             raise OSError(errno.EOPNOTSUPP, "a thread would send plain bytes on a socket with TLS")
         return self.accepted.lend()
 
+    def _note_backlog(self, *, has_one: bool) -> None:
+        """A connection whose socket is full does not count, so that slow clients do not reduce the others' shares."""
+        if has_one and self._stream.tls is not None:
+            self.accepted.group.encrypting.add(self.accepted)
+        else:
+            self.accepted.group.encrypting.discard(self.accepted)
+
+    def _step_bytes(self) -> int:
+        if self._stream.tls is None:
+            return STEP_BYTES
+        return max(TLS_STEP_MIN_BYTES, TLS_TURN_BYTES // max(1, len(self.accepted.group.encrypting)))
+
     def _take_step(self) -> Buffer:
         """Buffers are joined, because the copy costs less than a record and a system call for each."""
-        queue, left = self._queue, STEP_BYTES
+        queue, left = self._queue, self._step_bytes()
         parts: list[Buffer] = []
         while queue and left:
             part = queue.popleft()
@@ -268,6 +286,7 @@ class SocketTransport(asyncio.Transport):
             self._closing.cancel()
         self._is_ended, self._closing, self._unsent_bytes = True, None, 0
         self._queue.clear()
+        self._note_backlog(has_one=False)
         self._stream.detach()
         self._loop.call_soon(self._protocol.connection_lost, error)
         self._protocol = None

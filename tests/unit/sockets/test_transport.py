@@ -12,6 +12,7 @@ import struct
 import pytest
 
 from raftkafka.adapters.tls.listener import ListenerTls
+from raftkafka.adapters.tls.stream import SslStream
 from raftkafka.adapters.workers.sender import SENDER
 from raftkafka.settings.tls import TlsSettings
 from raftkafka.sockets import accepted, transport
@@ -142,6 +143,20 @@ async def test_a_large_write_is_sent_in_steps():
     async with connected() as (server, _):
         server.transport.write(CONTENT)
         assert server.transport.get_write_buffer_size() >= len(CONTENT) - transport.STEP_BYTES
+
+
+@with_tls
+@pytest.mark.parametrize(("others", "step_bytes"), [(0, 128 << 10), (2, 64 << 10), (100, 32 << 10)])
+async def test_backlogs_share_the_encryption_of_a_turn(monkeypatch, others, step_bytes):
+    async with connected() as (server, _):
+        encrypting = server.transport.accepted.group.encrypting
+        encrypting.update(range(others))
+        monkeypatch.setattr(SslStream, "send", lambda _, plain: len(plain))
+        server.transport.write(CONTENT)
+        assert server.transport.get_write_buffer_size() == len(CONTENT) - step_bytes
+        assert len(encrypting) == others + 1
+        monkeypatch.setattr(SslStream, "send", lambda _, plain: 0)
+        await eventually(lambda: len(encrypting) == others, "a full socket leaves its share to the others")
 
 
 @pytest.mark.long
