@@ -11,8 +11,6 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
 
-from crc32c import crc32c
-
 from raftkafka.adapters.peers import patient_timeout
 from raftkafka.adapters.raft.allowances import Allowances
 from raftkafka.adapters.raft.core import RaftCore
@@ -32,6 +30,7 @@ from raftkafka.broker.replication.fetcher import LeaderFetcher
 from raftkafka.broker.replication.followed import Followed
 from raftkafka.client.producer.batch import Failed, PartitionQueue
 from raftkafka.client.producer.sender import Sender
+from raftkafka.compiled import checksum
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.metadata import apply, election
 from raftkafka.model.errors import ErrorCode
@@ -40,7 +39,6 @@ from raftkafka.replica import append_rules, follower
 from raftkafka.replica.leader import LeaderState
 from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage import batches
-from raftkafka.storage.read import runs
 from raftkafka.storage.recovery import scan
 from tests.simulation.appends import in_python
 from tests.simulation.detection import Bug, Hunt, Hunts
@@ -357,19 +355,9 @@ def serve_damaged_bytes() -> Iterator[None]:
             return False
 
     def make(_: Any) -> Any:
-        return lambda content: Anything()
+        return lambda *_: Anything()
 
-    def with_right_checksums(run_in: Any) -> Any:
-        def run_in_copy(chunk: bytes, rules: bytes) -> Any:
-            copy, at = bytearray(chunk), 0
-            while at + 61 <= len(copy) and (stop := at + 12 + int.from_bytes(copy[at + 8 : at + 12])) >= at + 61:
-                copy[at + 17 : at + 21] = crc32c(copy[at + 21 : stop]).to_bytes(4)
-                at = stop
-            return run_in(copy, rules)
-
-        return run_in_copy
-
-    with in_python(), _replaced(batches, "crc32c", make), _replaced(runs, "run_in", with_right_checksums):
+    with in_python(), _replaced(batches, "crc32c", make), _replaced(checksum, "crc32c", make):
         yield
 
 
