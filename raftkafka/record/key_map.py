@@ -6,6 +6,7 @@ Pure. Compiled, it needs the GIL only to grow. Invariants:
 - A mark only saves work: it says that the key of the record at this offset is in the map with a later offset.
 """
 
+import mmap
 from collections.abc import Callable
 from typing import Final
 
@@ -76,7 +77,7 @@ class KeyMap:
         self._marks = lazy_buffer(self._marks_max // 8 + 1)
         self._entries = lazy_buffer(self.left_bytes + min(self.left_bytes, _SPARE_BYTES_MAX))
         self._entries_end = _HEAD_BYTES  # no entry is at 0, which means free
-        self._slots = _column(_SLOTS_MIN)
+        self._slots = _table(_SLOTS_MIN)
         self._mask = _SLOTS_MIN - 1
         self._key_count = 0
 
@@ -186,7 +187,7 @@ class KeyMap:
 
     def _grow_slots(self) -> None:
         old = self._slots
-        self._slots = _column(2 * len(old))
+        self._slots = _table(2 * len(old))
         self._mask = len(self._slots) - 1
         with cython.nogil:
             for number in range(len(old)):
@@ -196,6 +197,12 @@ class KeyMap:
                         slot_at = (slot_at + 1) & self._mask
                     self._slots[slot_at] = slot
                     self.pause()
+
+
+def _table(slot_count: int) -> memoryview:
+    """Keys spread over all pages. A page that is read before it is written would fault twice, so Linux maps all at once."""
+    flags = mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | getattr(mmap, "MAP_POPULATE", 0)
+    return memoryview(mmap.mmap(-1, 8 * slot_count, flags=flags)).cast("q")
 
 
 def _column(rows: int) -> memoryview:

@@ -31,7 +31,7 @@ cdef class Sifter:
     @cython.locals(batch=_Batch, count_max=int64_t, count=int64_t, size_bytes=int64_t)
     cdef list _begin(self, batches)
     @cython.locals(previous=int64_t)
-    cdef int _read(self, _Batch batch) except -1 nogil
+    cdef int _read(self, _Batch batch, bint skips_marked) except -1 nogil
     cdef int64_t _add_all(self, _Batch batch) except -1 nogil
     cdef int _add(self, _Batch batch) except -1 nogil
     cdef int _sift_all(self, _Batch batch) except -1 nogil

@@ -115,7 +115,7 @@ class Sifter:
         batch = self._begin([(header, section)])[0]
         try:
             self._horizon_ms = _within_range(horizon_ms)
-            self._read(batch)
+            self._read(batch, False)
             batch.is_retimed = True
             batch.records.at = 0
             while batch.is_readable and not batch.has_odd_time and batch.kept < batch.count:
@@ -142,27 +142,33 @@ class Sifter:
         self._map.if_due = PAUSE.get()
         return listed
 
-    def _read(self, batch: _Batch) -> None:
-        """List the keys of the batch, except those of marked records.
+    def _read(self, batch: _Batch, skips_marked: bool) -> None:
+        """List the keys of the batch.
 
         The batch is unreadable unless it holds exactly the stated number of records, with ascending offsets.
         """
         previous = -1
         self._keys.count = 0
+        # The first pass has checked a marked record. Without gaps, its offset is known before it is read.
+        skips_marked = skips_marked and batch.count == batch.last_delta + 1
         for index in range(batch.count if batch.is_readable else 0):
             # Each record's length leads to the next one, so the processor would wait for one cache miss after another.
             memory.prefetch(batch.records.data, batch.records.at + _AHEAD_BYTES)
             memory.prefetch(batch.records.data, batch.records.at + _AHEAD_BYTES + 64)
+            if index & 63 == 0:
+                self._map.pause()
+            if skips_marked and self._map.is_marked(batch.base_offset + index):
+                batch.records.field()
+                previous = index
+                continue
             if not batch.records.advance() or not previous < batch.records.offset_delta <= batch.last_delta:
                 batch.is_readable = False
                 break
             previous = batch.records.offset_delta
             if not -_TIME_MAX_MS <= batch.records.time_ms(batch.base_ms) <= _TIME_MAX_MS:
                 batch.has_odd_time = True
-            if batch.records.key_size >= 0 and not self._map.is_marked(batch.base_offset + previous):
+            if batch.records.key_size >= 0:
                 self._keys.append(batch.records, batch.base_offset + previous)
-            if index & 63 == 0:
-                self._map.pause()
         if batch.records.at != batch.records.end:
             batch.is_readable = False
 
@@ -183,7 +189,7 @@ class Sifter:
         elif batch.base_offset <= self._added_offset:
             self._map.give_up_marks()  # an offset may stand for two records
         self._added_offset = max(batch.base_offset, 0)
-        self._read(batch)
+        self._read(batch, False)
         if batch.is_readable:
             if batch.has_odd_time:
                 self._map.give_up_marks()  # this batch stays even if all its records are superseded
@@ -195,7 +201,7 @@ class Sifter:
     def _sift_all(self, batch: _Batch | None) -> None:
         if batch is not None:
             self._sift_all(batch.earlier)
-            self._read(batch)
+            self._read(batch, True)
             if batch.is_readable and not batch.has_odd_time:
                 self._sift(batch)
             else:
