@@ -9,7 +9,7 @@ cdef int64_t _ENTRY_BYTES, _SIZE_AT, _HEAD_BYTES, _HASH_BITS, _HASH_MASK, _AHEAD
 @cython.final
 cdef class Keys:
     cdef int64_t capacity, count
-    cdef int64_t[::1] record_at, key_at, sizes, hashes, offsets
+    cdef int64_t[::1] record_at, key_at, sizes, hashes, slots, offsets
     cdef unsigned char[::1] is_tombstone, is_last
 
     cdef int append(self, Outline record, int64_t offset) except -1 nogil

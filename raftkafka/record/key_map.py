@@ -35,7 +35,7 @@ _HASH_MASK: Final = 0x3FFF_FFFF
 _SLOTS_MIN: Final = 1024
 
 _AHEAD_KEYS: Final = 64
-"""So many keys wait for memory together. It is a power of two."""
+"""So many keys wait for memory together. It is a power of two, and far below half of the slots."""
 
 
 class Keys:
@@ -48,6 +48,8 @@ class Keys:
         self.key_at = _column(capacity)
         self.sizes = _column(capacity)
         self.hashes = _column(capacity)
+        self.slots = _column(capacity)
+        """No slot before this one can be the key's."""
         self.offsets = _column(capacity)
         self.is_tombstone = lazy_buffer(capacity)
         self.is_last = lazy_buffer(capacity)
@@ -64,7 +66,7 @@ class Keys:
 
 
 class KeyMap:
-    """A hash table with open addressing, at most half full. Only the pages in use take memory."""
+    """A hash table with open addressing, which doubles when it is half full. Only the pages in use take memory."""
 
     def __init__(self, limit_bytes: int) -> None:
         self.left_bytes = max(1, min(limit_bytes, _LIMIT_BYTES_MAX))
@@ -130,13 +132,17 @@ class KeyMap:
     def _prepare(self, keys: Keys, first: int, records: Outline) -> None:
         """Hash the next keys, and fetch their slots and then their entries, because a large map exceeds the cache."""
         self.pause()
+        if 2 * self._key_count > len(self._slots):
+            self._grow_slots()  # only here, because it moves the slots that are noted below
         end = min(first + _AHEAD_KEYS, keys.count)
         for index in range(first, end):
             key_hash = memory.keyed_hash(records.data, keys.key_at[index], keys.sizes[index]) & _HASH_MASK
             keys.hashes[index] = key_hash
             memory.prefetch_number(self._slots, key_hash & self._mask)
         for index in range(first, end):
-            entry = self._slots[self._candidate(keys.hashes[index], keys.hashes[index])] >> _HASH_BITS
+            slot_at = self._candidate(keys.hashes[index], keys.hashes[index])
+            keys.slots[index] = slot_at
+            entry = self._slots[slot_at] >> _HASH_BITS
             memory.prefetch(self._entries, entry)
             memory.prefetch(self._entries, entry + _HEAD_BYTES + keys.sizes[index])
 
@@ -151,7 +157,7 @@ class KeyMap:
         """The index of the key's slot, or of the free slot where it belongs."""
         key_hash = keys.hashes[index]
         size = keys.sizes[index]
-        slot_at = self._candidate(key_hash, key_hash)
+        slot_at = self._candidate(key_hash, keys.slots[index])
         while entry := self._slots[slot_at] >> _HASH_BITS:
             has_size = memory.number_at(self._entries, entry + _SIZE_AT) == size
             if has_size and memory.are_equal(
@@ -175,8 +181,6 @@ class KeyMap:
         self._entries_end = end
         self.left_bytes -= _ENTRY_BYTES + size
         self._key_count += 1
-        if 2 * self._key_count > len(self._slots):
-            self._grow_slots()
         return entry
 
     def _grow_entries(self, size_bytes: int) -> None:

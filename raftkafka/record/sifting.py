@@ -63,7 +63,7 @@ class _Batch:
 class Sifter:
     """The two passes of one cleaning. Its key map is full at `limit_bytes` (`log.cleaner.dedupe.buffer.size`).
 
-    One thread uses it at a time. Its methods may pause.
+    Both passes get the batches of one log, whose offsets do not overlap. One thread uses it at a time. It may pause.
     """
 
     def __init__(self, limit_bytes: int) -> None:

@@ -72,6 +72,14 @@ def test_a_mark_does_not_remove_another_record_with_the_same_offset():
     assert sifter.sift(batches, 0, 0, False) == [False, True, True]
 
 
+def test_in_a_batch_with_gaps_a_mark_stands_for_an_offset_and_not_for_a_position():
+    section = record(1, key=b"a") + record(2, key=b"stays")
+    batches = [(header(0, 2, last_delta=2), section), batch_of(3, [b"a"])]
+    sifter = Sifter(1 << 20)
+    sifter.add(batches)
+    assert sifter.sift(batches, 0, 0, False) == [(record(2, key=b"stays"), 1, 0, False), True]
+
+
 def test_keys_with_the_same_hash_are_not_confused():
     """The map uses the low bits of the interpreter's hash."""
     seen = {}
