@@ -5,7 +5,7 @@ from cpython.long cimport PyLong_AsLongLong
 from cpython.object cimport Py_TYPE, PyObject, PyTypeObject
 from cpython.ref cimport Py_INCREF
 from cpython.tuple cimport PyTuple_SET_ITEM
-from cpython.unicode cimport PyUnicode_AsUTF8AndSize, PyUnicode_DecodeUTF8
+from cpython.unicode cimport PyUnicode_AsUTF8AndSize, PyUnicode_DATA, PyUnicode_DecodeUTF8, PyUnicode_GET_LENGTH
 from libc.stdint cimport int64_t, uint64_t
 from libc.string cimport memcpy, memmove
 
@@ -13,6 +13,7 @@ cdef extern from "Python.h":
     ctypedef struct PyTupleObject:
         Py_hash_t ob_hash
     object _PyObject_GC_NewVar "(PyObject *)_PyObject_GC_NewVar" (PyTypeObject *kind, Py_ssize_t items)
+    bint PyUnicode_IS_COMPACT_ASCII(object text)
     void PyObject_GC_UnTrack(void *tracked)
 
 cdef inline int64_t int64(number) except? -1:
@@ -42,7 +43,7 @@ cdef inline int64_t total_size(contents) except -1:
 
 cdef inline int64_t text_size(text) except -1:
     cdef Py_ssize_t size
-    PyUnicode_AsUTF8AndSize(text, &size)
+    _utf8(text, &size)
     return size
 
 cdef inline bytearray unfilled(int64_t size):
@@ -56,7 +57,7 @@ cdef inline int64_t put_bytes(bytearray buffer, int64_t at, content) except -1:
 
 cdef inline int64_t put_text(bytearray buffer, int64_t at, text) except -1:
     cdef Py_ssize_t size
-    cdef const char *start = PyUnicode_AsUTF8AndSize(text, &size)
+    cdef const char *start = _utf8(text, &size)
     return _put(buffer, at, start, size)
 
 cdef inline int move(bytearray buffer, int64_t to, int64_t at, int64_t size) except -1:
@@ -90,6 +91,12 @@ cdef inline int set_slot(slot, instance, value) except -1:
 cdef inline void _set_item(made, Py_ssize_t at, item) noexcept:
     Py_INCREF(item)
     PyTuple_SET_ITEM(made, at, item)
+
+cdef inline const char *_utf8(text, Py_ssize_t *size) except NULL:
+    if type(text) is str and PyUnicode_IS_COMPACT_ASCII(text):
+        size[0] = PyUnicode_GET_LENGTH(text)
+        return <const char *>PyUnicode_DATA(text)
+    return PyUnicode_AsUTF8AndSize(text, size)
 
 cdef inline bytes _copied(content):
     return PyBytes_FromObject(memoryview(content))

@@ -57,8 +57,11 @@ def encode_records(
     producer_epoch: int = -1,
     base_sequence: int = -1,
     compression: int = NO_COMPRESSION,
+    estimated_bytes: int = 0,
 ) -> bytearray:
     """One batch of `(key, value, timestamp_ms, headers)`; the first record's time is the base timestamp, as in Kafka.
+
+    A caller that has summed `estimated_size` of the records saves time by passing that as `estimated_bytes`.
 
     Raises:
         ValueError: no records, or more than fit the 31-bit lengths of a batch.
@@ -68,7 +71,7 @@ def encode_records(
     if not count:
         raise ValueError("a batch holds at least one record")
     producer = (producer_id, producer_epoch, base_sequence)
-    out, base_ms, newest_ms = lay_out_records(records)
+    out, base_ms, newest_ms = lay_out_records(records, estimated_bytes)
     return _seal(out, count, (base_ms, newest_ms), base_offset, producer, compression=compression)
 
 

@@ -13,8 +13,8 @@ cpdef int64_t estimated_size(key, value, headers=*) except -1
 
 @cython.locals(size=int64_t, offset_delta=int64_t, at=uint64_t)
 cpdef bytearray lay_out_values(values)
-@cython.locals(size=int64_t, offset_delta=int64_t, newest_ms=int64_t)
-cpdef tuple lay_out_records(records)
+@cython.locals(offset_delta=int64_t, newest_ms=int64_t)
+cpdef tuple lay_out_records(records, int64_t estimated_bytes=*)
 
 cdef inline int64_t _time_delta(int64_t time_ms, int64_t base_ms) except? -1
 @cython.locals(body_at=uint64_t, at=uint64_t, length=int64_t)

@@ -63,17 +63,19 @@ def lay_out_values(values: Sequence[bytes]) -> bytearray:
     return out
 
 
-def lay_out_records(records: Sequence[RecordFields]) -> tuple[bytearray, int, int]:
+def lay_out_records(records: Sequence[RecordFields], estimated_bytes: int = 0) -> tuple[bytearray, int, int]:
     """Encode at least one record. Also return the first and the largest timestamp.
+
+    `estimated_bytes` is at least the sum of `estimated_size`, or 0 if the caller does not know that.
 
     Raises:
         TypeError, ValueError: a record does not have the form of `RecordFields`.
         OverflowError: a timestamp does not fit 64 bits.
     """
-    size = len(_GAP)
-    for key, value, _, headers in records:
-        size += estimated_size(key, value, headers)
-    out = objects.unfilled(size)
+    if not estimated_bytes:
+        for key, value, _, headers in records:
+            estimated_bytes += estimated_size(key, value, headers)
+    out = objects.unfilled(len(_GAP) + estimated_bytes)
     at = objects.put_bytes(out, 0, _GAP)
     base_ms = newest_ms = objects.int64(records[0][2])
     for offset_delta, (key, value, timestamp, headers) in enumerate(records):

@@ -20,7 +20,7 @@ cdef class Walk:
     @cython.locals(count=int64_t)
     cdef int64_t _begin_batch(self, int64_t start, int64_t end, header) except -1
     cdef int _end_batch(self) except -1
-    @cython.locals(time_at=int64_t, delta=int64_t)
+    @cython.locals(delta=int64_t)
     cdef inline int _begin_record(self) except -1
     cdef object _long_time_delta(self)
     cdef inline object _end_record(self)

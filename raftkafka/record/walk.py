@@ -106,9 +106,9 @@ class Walk:
         if not _RECORD_BYTES_MIN - 1 <= length <= self._end - self._at:
             raise _flaw("a record of {} bytes", length)
         self._stop = self._at + length
-        time_at = self._at = self._at + 1  # the attributes are unused
+        self._at += 1  # the attributes are unused
+        self._long_time_at = -1
         self._time_delta = self._varint(_VARLONG_BYTES_MAX)
-        self._long_time_at = time_at if self._at - time_at == _VARLONG_BYTES_MAX else -1
         delta = self._varint(_VARINT_BYTES_MAX)
         if self._is_full:
             delta = self._offset_delta + 1
@@ -167,7 +167,7 @@ class Walk:
         return self._long_varint(bytes_max)
 
     def _long_varint(self, bytes_max: int) -> int:
-        """The bits of a tenth byte are left out, so that the result fits 63 bits."""
+        """Only a time delta may have a tenth byte. Its bits are left out, so that the result fits 63 bits."""
         at = self._at
         byte = self._section[at]
         sign = -(byte & 1)
@@ -180,6 +180,8 @@ class Walk:
             byte = self._section[at]
             if shift < 62:
                 magnitude |= (byte & 0x7F) << shift
+            else:
+                self._long_time_at = self._at
             shift += 7
         self._at = at + 1
         return magnitude ^ sign

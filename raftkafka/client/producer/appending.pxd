@@ -17,8 +17,7 @@ cdef inline object _checked_header(header)
 @cython.locals(exact=bytes, length=int64_t, whole=int64_t, hashed=int64_t, at=int64_t)
 cpdef int64_t murmur2(key) except? -1
 cdef inline int64_t _multiplied(int64_t word) except -1
-@cython.locals(word=int64_t, at=int64_t)
-cdef inline int64_t _little_endian(bytes key, int64_t start, int64_t end) except -1
+cdef inline int64_t _two_bytes(bytes key, int64_t at) except -1
 cpdef int64_t partition_by_key(key, int64_t partitions) except? -1
 
 cdef class Filling:

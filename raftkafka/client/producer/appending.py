@@ -64,7 +64,7 @@ def _checked_headers(given: Headers) -> Headers:
     for header in headers:
         if type(header) is not tuple or _checked_header(header) is not header:
             return tuple([_checked_header(each) for each in headers])
-    return headers
+    return objects.untracked(headers)
 
 
 def _checked_header(header: tuple[str, bytes | None]) -> tuple[str, bytes | None]:
@@ -84,10 +84,12 @@ def murmur2(key: bytes) -> int:
     whole = length & ~3
     hashed = _SEED ^ (length & _MASK)
     for at in range(0, whole, 4):
-        word = _multiplied(_little_endian(exact, at, at + 4))
+        word = _multiplied(_two_bytes(exact, at) + _two_bytes(exact, at + 2) * 0x10000)
         hashed = _multiplied(hashed) ^ _multiplied(word ^ word >> 24)
     if length != whole:
-        hashed = _multiplied(hashed ^ _little_endian(exact, whole, length))
+        for at in range(whole, length):
+            hashed ^= exact[at] << 8 * (at - whole)
+        hashed = _multiplied(hashed)
     hashed = _multiplied(hashed ^ hashed >> 13)
     hashed ^= hashed >> 15
     return hashed - _MASK - 1 if hashed >> 31 else hashed
@@ -97,11 +99,8 @@ def _multiplied(word: int) -> int:
     return word * _MULTIPLIER & _MASK
 
 
-def _little_endian(key: bytes, start: int, end: int) -> int:
-    word = 0
-    for at in range(end - 1, start - 1, -1):
-        word = word << 8 | key[at]
-    return word
+def _two_bytes(key: bytes, at: int) -> int:
+    return key[at] + key[at + 1] * 0x100
 
 
 def partition_by_key(key: bytes, partitions: int) -> int:

@@ -94,6 +94,7 @@ class ProducerBatch(Filling):
                 producer_epoch=epoch,
                 base_sequence=sequence,
                 compression=self._compression,
+                estimated_bytes=self.size_bytes,
             )
         else:
             set_producer(self.encoded, 0, producer_id=producer_id, producer_epoch=epoch, base_sequence=sequence)
@@ -105,7 +106,7 @@ class ProducerBatch(Filling):
 
     def encode(self) -> bytearray:
         if self.encoded is None:
-            self.encoded = encode_records(self.records, compression=self._compression)
+            self.encoded = encode_records(self.records, compression=self._compression, estimated_bytes=self.size_bytes)
         return self.encoded
 
     def succeed(self, topic_partition: TopicPartition, base_offset: int, log_append_time_ms: int) -> None:

@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.record.header import HEADER_BYTES
-from raftkafka.record.layout import lay_out_records, lay_out_values
+from raftkafka.record.layout import estimated_size, lay_out_records, lay_out_values
 from tests.support.example_counts import examples
 from tests.support.protocol.odd_batches import record
 
@@ -37,6 +37,8 @@ def expected(records):
 @settings(max_examples=examples(200))
 def test_records_have_kafka_s_format(records):
     assert lay_out_records(records) == lay_out_records(tuple(records)) == expected(records)
+    estimated_bytes = sum([estimated_size(key, value, pairs) for key, value, _, pairs in records])
+    assert lay_out_records(records, estimated_bytes) == expected(records)
 
 
 @given(st.lists(values, min_size=1, max_size=80))
@@ -105,6 +107,11 @@ def test_values_that_grow_after_the_allocation_stay_within_the_buffer():
 
     with pytest.raises(IndexError):
         lay_out_values([Growing()])
+
+
+def test_an_estimate_that_is_too_low_is_an_error():
+    with pytest.raises(IndexError):
+        lay_out_records([(None, bytes(50), NOW, ())], 50)
 
 
 def test_no_reference_is_kept():
