@@ -42,6 +42,10 @@ def estimated_size(key: bytes | None, value: bytes | None, headers: Headers = ()
     return size
 
 
+def timestamps_of(records: Sequence[RecordFields]) -> list[int]:
+    return [record[2] for record in records]
+
+
 def lay_out_values(values: Sequence[bytes]) -> bytearray:
     """Encode the values as records with one timestamp, null keys and no headers. Raises TypeError for other types.
 

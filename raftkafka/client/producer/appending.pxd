@@ -49,8 +49,6 @@ cdef class Appender:
     cdef int64_t _batch_size, _time_ms
     cdef object _now_ms, _admit, _shared_time
 
-    @cython.locals(batch=Filling)
-    cpdef object append(self, value, key, partition, timestamp_ms, headers)
     @cython.locals(time_ms=int64_t)
     cdef inline object _now(self)
     @cython.locals(chosen=int64_t)

@@ -189,7 +189,13 @@ class Appender:
         """The last time of the system clock, as a C number and as the object that the records of that millisecond share."""
 
     def append(
-        self, value: bytes | None, key: bytes | None, partition: int | None, timestamp_ms: int | None, headers: Headers
+        self,
+        value: bytes | None,
+        key: bytes | None,
+        partition: int | None,
+        timestamp_ms: int | None,
+        headers: Headers,
+        /,
     ) -> Delivery[RecordMetadata]:
         """Return the record's future. Raises like `checked_record` and `admit`, and has then taken nothing."""
         # Whatever may run the program's code comes before the choice of the batch, which it could outdate.

@@ -14,7 +14,7 @@ from typing import Any, Final, Protocol, Self
 from raftkafka.client.losses import Loss, Losses
 from raftkafka.client.outputs import Outputs
 from raftkafka.client.types import UNKNOWN_OFFSET, BatchMetadata, RecordMetadata, TopicPartition
-from raftkafka.record.layout import RecordFields
+from raftkafka.record.layout import RecordFields, timestamps_of
 
 _NOWHERE: Final = TopicPartition("", -1)
 _NO_OUTPUTS: Final[Mapping[Outputs, int]] = {}
@@ -123,8 +123,7 @@ class Outcome(Pending):
         futures, self.futures = self.futures, {}
         if log_append_time_ms < 0:
             # Keep only the timestamps, so that a future does not keep the records' bytes alive.
-            single = len(records) == 1  # skips a comprehension, which would double the cost
-            self._times = (records[0][2],) if single else [record[2] for record in records]
+            self._times = timestamps_of(records)
         # Resolve in send order, regardless of the order of first use.
         for index in sorted(futures) if len(futures) > 1 else futures:
             if not futures[index].done():
