@@ -18,6 +18,7 @@ from pathlib import Path
 
 import Cython
 from Cython.Build import cythonize
+from Cython.Compiler import Errors
 from Cython.Compiler.Errors import PyrexError
 from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
@@ -48,8 +49,8 @@ DIRECTIVES = {
     "emit_code_comments": False,  # wheels carry the C
 }
 
-# The modules in handwritten C, by name. Without them, delete this and its two uses.
-HANDWRITTEN = {".".join(path.with_suffix("").parts): path for path in Path("raftkafka/compiled").glob("*/_*.c")}
+# Cython warns of each function that a .pxd declares inline, although that takes effect.
+Errors.LEVEL = 2
 
 
 class Output:
@@ -131,7 +132,7 @@ class BuildCompiled(build_ext):
         try:
             self._check_tools()
             c_files = translate()
-            modules = self._compile_all(c_files | HANDWRITTEN)
+            modules = self._compile_all(c_files)
         except (BaseError, CCompilerError, OSError, PyrexError) as error:
             if os.environ.get("RAFTKAFKA_STRICT_BUILD") == "1":
                 raise
@@ -202,5 +203,5 @@ if __name__ == "__main__":
     setup(
         cmdclass={"build_py": BuildWithRules, "build_ext": BuildCompiled},
         # The stamp comes last, so an interrupted installation has none.
-        ext_modules=[Extension(name, []) for name in (*HANDWRITTEN, RUNTIME, *LISTED["SOURCES"], STAMP)],
+        ext_modules=[Extension(name, []) for name in (RUNTIME, *LISTED["SOURCES"], STAMP)],
     )

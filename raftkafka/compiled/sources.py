@@ -24,7 +24,7 @@ STAMP = "raftkafka.compiled._stamp"
 """The build generates this module. Its `CHECKSUMS` are those of the files from which the others were compiled."""
 GENERATED = "raftkafka/compiled/generated.zip"
 """The C of all modules, each as `NAME.c`. With it, a machine that has no Cython can compile them."""
-C_FLAGS = ("-O2", "-g0", "-DNDEBUG", "-fwrapv")
+C_FLAGS = ("-O3", "-g0", "-DNDEBUG", "-fwrapv")
 UNSUITABLE = "this interpreter is not supported; install CPython 3.15 with the GIL"
 
 

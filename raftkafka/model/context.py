@@ -13,7 +13,7 @@ from raftkafka.model.consumer_pace import ConsumerPace
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.fetch_memory import FetchAccount
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import NO_NODE, NodeId
+from raftkafka.model.ids import NO_NODE, NodeId, TopicId
 from raftkafka.model.refused_batches import RefusedBatches
 
 ANONYMOUS: Final = "ANONYMOUS"
@@ -29,6 +29,26 @@ class MeteredClient:
     client_id: str
     is_strict: bool
     """Whether topics beyond the quota are refused. Otherwise they pass, and the client is only throttled."""
+
+
+class Granted:
+    """What one user is known to be allowed, under one image and one set of ACLs."""
+
+    __slots__ = ("_image", "_principal", "_rights", "group_id", "readable", "transactional_id", "writable")
+
+    def __init__(self, image: object, rights: object, principal: str) -> None:
+        self._image, self._rights, self._principal = image, rights, principal
+        self.writable: set[TopicId] = set()
+        """The topics that the user may write to and describe."""
+        self.readable: set[TopicId] = set()
+        """The topics that the user may read."""
+        self.group_id: str | None = None
+        """The last group that the user was allowed to read with."""
+        self.transactional_id: str | None = None
+        """The last one that the user was allowed to write with."""
+
+    def holds_for(self, image: object, rights: object, principal: str) -> bool:
+        return image is self._image and rights is self._rights and principal == self._principal
 
 
 @dataclass(slots=True, kw_only=True)
@@ -58,8 +78,8 @@ class RequestContext:
     throttled_s: float = 0.0
     """Set by a handler. The connection stops reading for this long and resets the field (KIP-219)."""
     appending: Awaitable[object] | None = None
-    """The task that finishes a Produce request whose handler has returned before the append. The connection resets the
-    field, and dispatches no other request until the task is done.
+    """The task that finishes a Produce request that waits before its append. The connection resets the
+    field, and serves no other request until the task is done.
     """
     on_close: dict[object, Callable[[], None]] = field(default_factory=dict)
     """Handlers add what must end with the connection, which calls each value once."""
@@ -71,6 +91,8 @@ class RequestContext:
     """Whether the connection can send records that stay in their files, as regions."""
     pace: ConsumerPace | None = None
     """Set while a librdkafka consumer reads a backlog."""
+    granted: Granted | None = None
+    """Kept by `authorization.permits`."""
     why_not_read: Callable[[RequestContext, str], ErrorCode] | None = None
     """Checks the client's right to read a topic. Set before each fetch reaches its handler, if ACLs apply to the client."""
     may_describe: Callable[[str], bool] | None = None

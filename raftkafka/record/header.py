@@ -19,8 +19,7 @@ from typing import Final, NamedTuple
 
 from crc32c import crc32c
 
-from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
-from raftkafka.record.size_limit import check_size
+from raftkafka.model.errors import CorruptionError
 
 Buffer = bytes | bytearray | memoryview
 
@@ -168,6 +167,16 @@ def iter_headers(buffer: Buffer, position: int = 0) -> Iterator[tuple[int, Batch
         position = following
 
 
+def headers_of(records: memoryview) -> list[BatchHeader]:
+    """The headers of whole batches, whatever they say."""
+    headers, position = [], 0
+    while position < len(records):
+        header = _new_tuple(BatchHeader, _unpack(records, position))
+        headers.append(header)
+        position += header.batch_size
+    return headers
+
+
 def stamp(buffer: bytearray | memoryview, position: int, base_offset: int, leader_epoch: int) -> None:
     """Write base offset and partition leader epoch into the batch at `position`, in place; its checksum stays valid."""
     _BASE_OFFSET.pack_into(buffer, position, base_offset)
@@ -227,47 +236,3 @@ def read_length(buffer: Buffer, position: int) -> int:
     if not BATCH_LENGTH_MIN <= length <= room:
         raise CorruptionError(f"the batch at position {position} claims {length} bytes, {room} are there")
     return length
-
-
-def validate_produced(buffer: memoryview, *, message_max_bytes: int) -> list[BatchHeader]:
-    """Check that a producer's data for one partition consists of one or more complete batches.
-
-    Only headers and checksums are checked; `produced.check_produced` goes on to the records. Base offset and leader
-    epoch are ignored, because the broker sets them. `message_max_bytes` limits each batch, like Kafka's
-    `max.message.bytes`.
-
-    Raises:
-        ApiError: CORRUPT_MESSAGE (shape or checksum), MESSAGE_TOO_LARGE, UNSUPPORTED_COMPRESSION_TYPE, or
-            INVALID_RECORD (well-formed, but not allowed from a producer).
-    """
-    headers: list[BatchHeader] = []
-    position = 0
-    end = len(buffer)
-    while position < end or not headers:
-        room = end - position
-        if room < HEADER_BYTES:
-            if not end:
-                raise ApiError(ErrorCode.INVALID_RECORD, "no record batch was sent")
-            raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"{room} bytes at position {position} are not a record batch")
-        header = _new_tuple(BatchHeader, _unpack(buffer, position))
-        (_, length, _, magic, crc, attributes, last_delta, _, _, producer_id, epoch, sequence, count) = header
-        size = length + LENGTH_OVERHEAD
-        if magic != MAGIC:
-            raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"record batch of version {magic}; only version 2 is accepted")
-        check_size(size, message_max_bytes)
-        if not HEADER_BYTES <= size <= room:
-            raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"a batch of {size} bytes in {room} bytes")
-        content = buffer[CRC_START:] if size == end else buffer[position + CRC_START : position + size]
-        if crc32c(content) != crc:
-            raise ApiError(ErrorCode.CORRUPT_MESSAGE, f"the checksum of the batch at position {position} is wrong")
-        if attributes & CONTROL:
-            raise ApiError(ErrorCode.INVALID_RECORD, "a producer must not write a control batch")
-        if attributes & COMPRESSION_MASK > ZSTD:
-            raise ApiError(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, f"compression {attributes & COMPRESSION_MASK}")
-        if count < 1 or count != last_delta + 1:
-            raise ApiError(ErrorCode.INVALID_RECORD, f"{count} records with a last offset delta of {last_delta}")
-        if producer_id >= 0 and (epoch < 0 or sequence < 0):
-            raise ApiError(ErrorCode.INVALID_RECORD, f"producer {producer_id} without epoch or sequence")
-        headers.append(header)
-        position += size
-    return headers

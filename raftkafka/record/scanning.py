@@ -1,22 +1,19 @@
-"""Checks the records of a batch in one pass, without decoding keys, values or headers.
-
-Layer 1, pure. The functions in `_codec.c` return the same results for every input, and are used if they were compiled.
-As in Kafka, a header name may be any bytes, and every negative length of a key or value means null.
-"""
-
-from __future__ import annotations
+"""Checks the records of a batch in one pass, without decoding keys, values or headers. Pure."""
 
 from array import array
 from typing import Final
 
-from raftkafka.model.ids import NO_TIMESTAMP
-from raftkafka.record import compiled
 from raftkafka.record.header import Buffer
-from raftkafka.record.varint import VARINT_BYTES_MAX, VARLONG_BYTES_MAX, decode_varint, encode_varint
+from raftkafka.record.outline import Outline
+from raftkafka.record.varint import encode_varint
+
+try:
+    import cython  # type: ignore[import-untyped]
+except ModuleNotFoundError:
+    from raftkafka.compiled import cython
 
 TIME_MIN: Final = -(1 << 63)
 TIME_MAX: Final = (1 << 63) - 1
-_LENGTH_MIN: Final = -(1 << 31)
 
 SOUND: Final = 0
 MISNUMBERED: Final = 1
@@ -26,152 +23,127 @@ UNTIMELY: Final = 3
 MALFORMED: Final = 4
 """The bytes are not the stated number of records."""
 
-NAMED_MAX: Final = 3
-"""The most records that an error message lists, as in Kafka."""
+# Compiled, these are C numbers, which other modules cannot import.
+_SOUND: Final = SOUND
+_MISNUMBERED: Final = MISNUMBERED
+_KEYLESS: Final = KEYLESS
+_UNTIMELY: Final = UNTIMELY
+_MALFORMED: Final = MALFORMED
+_NO_TIMESTAMP: Final = -1
+_UNLOCKED_FROM_BYTES: Final = 16 << 10
+"""A smaller section is checked sooner than another thread can take the GIL and hand it back."""
 
-Scan = tuple[int, int, int, tuple[tuple[int, int], ...]]
-"""The worst flaw; the largest timestamp, at least -1; how many records have the flaw; index and time of the first ones.
-
-A scan stops at a MALFORMED record. If bytes follow the last record, the index is the number of records.
+Listed = tuple[int, array[int], bytes, array[int]]
+"""The number of records, the indexes of the first `named_max`, and for the first `explained_max` whether they are KEYLESS
+and their times.
 """
 
 
-def scan_in_python(  # noqa: PLR0917 - matches the compiled signature
-    section: Buffer, count: int, last_delta: int, base_ms: int, earliest_ms: int, latest_ms: int, needs_keys: bool, /
-) -> Scan:
-    """Check that `section` holds `count` records with times from `earliest_ms` to `latest_ms`, or without a time."""
-    content = bytes(section)
-    worst = flawed = at = 0
-    named: list[tuple[int, int]] = []
-    previous, largest_ms = -1, int(NO_TIMESTAMP)
-    for index in range(count):
-        try:
-            at, time_delta, delta, has_key = outline(content, at)
-        except IndexError, ValueError:
-            return MALFORMED, largest_ms, 1, ((index, NO_TIMESTAMP),)
-        exact_ms = base_ms + time_delta
-        time_ms = max(TIME_MIN, min(exact_ms, TIME_MAX))
-        largest_ms = max(largest_ms, time_ms)
-        if needs_keys and not has_key:
-            flaw = KEYLESS
-        elif not earliest_ms <= exact_ms <= latest_ms and exact_ms != NO_TIMESTAMP:
-            flaw = UNTIMELY
+class Scan:
+    """What a batch expects of its records, and what `run` has found. The attributes are read-only."""
+
+    def __init__(self, section: Buffer) -> None:
+        self.begin(Outline(section), 0, len(section))
+
+    def begin(self, records: Outline, start: int, end: int) -> None:
+        """The section is `records.data[start:end]`. `expect` comes next."""
+        self._records, self._start, self._end = records, start, end
+
+    def expect(  # noqa: PLR0917 - compiled calls are positional
+        self, count: int, last_delta: int, base_ms: int, earliest_ms: int, latest_ms: int, needs_keys: bool
+    ) -> None:
+        """The section must hold `count` records with times from `earliest_ms` to `latest_ms`, or without a time."""
+        self.count, self._last_delta, self._base_ms = count, last_delta, base_ms
+        self.earliest_ms, self.latest_ms, self.needs_keys = earliest_ms, latest_ms, needs_keys
+        self.flaw = _SOUND
+        """The worst flaw. A scan stops at a MALFORMED record."""
+        self.flawed = self.first_flawed = 0
+        """How many records have that flaw, and the index of the first. That is `count` if bytes follow the last record."""
+        self.largest_ms = _NO_TIMESTAMP
+
+    def run(self) -> int:
+        """Returns `flaw`."""
+        if self._end - self._start < _UNLOCKED_FROM_BYTES:
+            self._run()
         else:
-            flaw = SOUND if previous < delta <= last_delta else MISNUMBERED
-        previous = delta
-        if flaw > worst:
-            worst, flawed, named = flaw, 0, []
-        if flaw and flaw == worst:
-            flawed += 1
-            if flawed <= NAMED_MAX:
-                named.append((index, time_ms))
-    if at != len(content):
-        return MALFORMED, largest_ms, 1, ((count, NO_TIMESTAMP),)
-    return worst, largest_ms, flawed, tuple(named)
+            with cython.nogil:
+                self._run()
+        return self.flaw
+
+    def _run(self) -> None:
+        self._records.at, self._records.end = self._start, self._end
+        previous = -1
+        for index in range(self.count):
+            if not self._records.advance():
+                self._note(_MALFORMED, index)
+                break
+            time_ms = self._records.time_ms(self._base_ms)
+            self.largest_ms = max(self.largest_ms, time_ms)
+            if flaw := self._content_flaw(time_ms):
+                self._note(flaw, index)
+            elif not previous < self._records.offset_delta <= self._last_delta:
+                self._note(_MISNUMBERED, index)
+            previous = self._records.offset_delta
+        if self.flaw != _MALFORMED and self._records.at != self._end:
+            self._note(_MALFORMED, self.count)
+
+    def _content_flaw(self, time_ms: int) -> int:
+        """A record without a key is refused for that, whatever its timestamp."""
+        if self.needs_keys and self._records.key_size < 0:
+            return _KEYLESS
+        if self.earliest_ms < time_ms < self.latest_ms or time_ms == _NO_TIMESTAMP:
+            return _SOUND
+        if not self.earliest_ms <= time_ms <= self.latest_ms or self._records.overflows(self._base_ms):
+            return _UNTIMELY
+        return _SOUND
+
+    def _note(self, flaw: int, index: int) -> None:
+        if flaw > self.flaw:
+            self.flaw, self.flawed, self.first_flawed = flaw, 0, index
+        if flaw == self.flaw:
+            self.flawed += 1
+
+    def list_bad(self, least_flaw: int, named_max: int, explained_max: int) -> Listed:
+        """List the records up to a malformed one: all with SOUND, the KEYLESS and UNTIMELY ones, or only the UNTIMELY."""
+        indexes = array("i", [0]) * min(self.count, named_max)
+        keyless = bytearray(min(self.count, explained_max))
+        times_ms = array("q", [0]) * len(keyless)
+        self._indexes, self._keyless, self._times_ms = indexes, keyless, times_ms
+        named_max, explained_max = len(indexes), len(keyless)
+        with cython.nogil:
+            listed = self._list(least_flaw, named_max, explained_max)
+        return listed, indexes[:listed], bytes(keyless[:listed]), times_ms[:listed]
+
+    def _list(self, least_flaw: int, named_max: int, explained_max: int) -> int:
+        self._records.at, self._records.end = self._start, self._end
+        listed = 0
+        for index in range(self.count):
+            if not self._records.advance():
+                break
+            time_ms = self._records.time_ms(self._base_ms)
+            flaw = self._content_flaw(time_ms)
+            if flaw >= least_flaw:
+                if listed < named_max:
+                    self._indexes[listed] = index
+                if listed < explained_max:
+                    self._keyless[listed], self._times_ms[listed] = flaw == _KEYLESS, time_ms
+                listed += 1
+        return listed
 
 
-def list_bad_in_python(  # noqa: PLR0917 - matches the compiled signature
-    section: Buffer,
-    count: int,
-    base_ms: int,
-    earliest_ms: int,
-    latest_ms: int,
-    needs_keys: bool,
-    lists_all: bool,
-    named_max: int,
-    explained_max: int,
-    /,
-) -> tuple[int, bytes, bytes, bytes]:
-    """List the KEYLESS and UNTIMELY records, or with `lists_all` every record, up to a malformed one.
-
-    Returns their number, the indexes of the first `named_max`, and for the first `explained_max` whether they are KEYLESS
-    and their times. These are the bytes of arrays with the type codes `i`, `B` and `q`.
-    """
-    content = bytes(section)
-    listed = at = 0
-    indexes, keyless, times_ms = array("i"), bytearray(), array("q")
-    for index in range(count):
-        try:
-            at, time_delta, _, has_key = outline(content, at)
-        except IndexError, ValueError:
-            break
-        exact_ms, lacks_key = base_ms + time_delta, needs_keys and not has_key
-        if lists_all or lacks_key or (not earliest_ms <= exact_ms <= latest_ms and exact_ms != NO_TIMESTAMP):
-            listed += 1
-            if listed <= named_max:
-                indexes.append(index)
-            if listed <= explained_max:
-                keyless.append(lacks_key)
-                times_ms.append(max(TIME_MIN, min(exact_ms, TIME_MAX)))
-    return listed, indexes.tobytes(), bytes(keyless), times_ms.tobytes()
-
-
-def renumber_in_python(section: Buffer, /) -> bytes:
+def renumber(section: Buffer) -> bytearray:
     """The records of `section` with the offset deltas 0, 1, 2 and so on.
 
     Raises:
         ValueError: a record is malformed.
     """
-    content = bytes(section)
-    parts: list[bytes] = []
-    at = 0
-    while at < len(content):
-        try:
-            stop = outline(content, at)[0]
-        except IndexError:
-            raise ValueError("a malformed record") from None
-        _, start = decode_varint(content, at, VARINT_BYTES_MAX)
-        _, delta_at = decode_varint(content, start + 1, VARLONG_BYTES_MAX)
-        _, key_at = decode_varint(content, delta_at, VARINT_BYTES_MAX)
-        body = content[start:delta_at] + encode_varint(len(parts)) + content[key_at:stop]
-        parts.append(encode_varint(len(body)) + body)
-        at = stop
-    return b"".join(parts)
-
-
-def outline(content: bytes, at: int) -> tuple[int, int, int, bool]:
-    """The end, time delta and offset delta of the record at `at`, and whether it has a key."""
-    length, at = decode_varint(content, at, VARINT_BYTES_MAX)
-    stop = at + length
-    time_delta, at = decode_varint(content, at + 1, VARLONG_BYTES_MAX)
-    delta, at = decode_varint(content, at, VARINT_BYTES_MAX)
-    has_key, at = _field(content, at)
-    _, at = _field(content, at)
-    headers, at = decode_varint(content, at, VARINT_BYTES_MAX)
-    for _ in range(headers):
-        has_name, at = _field(content, at)
-        if not has_name or at > stop:
-            raise ValueError("a malformed header")
-        _, at = _field(content, at)
-    # Every field moves `at` forward, so none of them has left a record that ends where its length says.
-    if at != stop or stop > len(content) or headers < 0 or not TIME_MIN <= time_delta <= TIME_MAX:
-        raise ValueError("a malformed record")
-    return stop, time_delta, delta, has_key
-
-
-def _field(content: bytes, at: int) -> tuple[bool, int]:
-    """Whether the field at `at` is not null, and its end."""
-    length, at = decode_varint(content, at, VARINT_BYTES_MAX)
-    if length < _LENGTH_MIN:
-        raise ValueError("a length beyond 32 bits")
-    return length >= 0, at + max(length, 0)
-
-
-if compiled.IS_COMPILED:
-    from raftkafka.compiled.records._codec import list_bad, renumber, scan
-else:
-    list_bad, renumber, scan = list_bad_in_python, renumber_in_python, scan_in_python
-
-__all__ = [
-    "KEYLESS",
-    "MALFORMED",
-    "MISNUMBERED",
-    "SOUND",
-    "TIME_MAX",
-    "TIME_MIN",
-    "UNTIMELY",
-    "Scan",
-    "list_bad",
-    "renumber",
-    "scan",
-]
+    records, content, renumbered = Outline(section), bytes(section), bytearray()
+    index = 0
+    while records.at < records.end:
+        if not records.advance():
+            raise ValueError("a malformed record")
+        before, after = content[records.body_at : records.delta_at], content[records.key_field_at : records.at]
+        body = before + encode_varint(index) + after
+        renumbered += encode_varint(len(body)) + body
+        index += 1
+    return renumbered

@@ -1,14 +1,24 @@
-"""Who may write to a partition, and where its high watermark belongs. Layer 1, pure.
+"""Who may write to a partition, what follows an append, and where the high watermark belongs. Pure."""
 
-Their twins are in `compiled/append/_rules.h`. A new condition belongs in both files.
-"""
-
-from __future__ import annotations
+from typing import Any, Final, Protocol
 
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NO_EPOCH, LeaderEpoch, Offset
+from raftkafka.model.ids import NO_EPOCH, LeaderEpoch
 from raftkafka.replica.append_state import AppendState
 from raftkafka.replica.disk_errors import disk_refusal
+
+_NO_EPOCH: Final = NO_EPOCH
+
+
+class Syncing(Protocol):
+    """A replica, as the append that needs a sync sees it."""
+
+    @property
+    def flusher(self) -> Any:
+        """Its `request` takes the replica."""
+        ...
+
+    def sync_if_due(self) -> bool: ...
 
 
 def check_writer(state: AppendState, epoch: LeaderEpoch, needs_isr: bool, is_client: bool) -> None:
@@ -37,7 +47,7 @@ def check_leader(state: AppendState, epoch: LeaderEpoch) -> None:
         raise disk_refusal(state.offline)
     if state.leader is None:
         raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    if epoch != NO_EPOCH:
+    if epoch != _NO_EPOCH:
         check_epoch(state, epoch)
 
 
@@ -47,12 +57,39 @@ def check_epoch(state: AppendState, epoch: LeaderEpoch) -> None:
         raise ApiError(ErrorCode.FENCED_LEADER_EPOCH if epoch < state.leader_epoch else ErrorCode.UNKNOWN_LEADER_EPOCH)
 
 
+def announce(state: AppendState, replica: Syncing, size_bytes: int, records: int) -> None:
+    """Count a leader's append, and tell the flusher, the followers and the high watermark that the log has grown."""
+    state.bytes_in += size_bytes
+    state.records_in += records
+    if state.wants_sync and state.limits_unsynced:
+        replica.sync_if_due()
+    elif state.counts_flushed or state.wants_sync:
+        replica.flusher.request(replica)
+    if state.uncommitted is not None:
+        state.uncommitted.add(state.log_end_offset, state.bytes_in)
+    state.waiting_fetches.log_end_moved()
+    if not state.counts_flushed:
+        note_local_progress(state)
+
+
+def note_local_progress(state: AppendState) -> None:
+    """This replica has written or synced more."""
+    if state.leader is not None and advance_watermark(state):
+        watermark_moved(state)
+
+
 def advance_watermark(state: AppendState) -> bool:
     """Raise a leader's high watermark to the lowest counted offset of its ISR (I1, I7). True if it has moved."""
-    lowest: int = state.flushed_offset if state.counts_flushed else state.log_end_offset
-    if state.replicated_offset < lowest:  # noqa: PLR1730 - min() takes five times as long
-        lowest = state.replicated_offset
+    lowest = min(state.flushed_offset if state.counts_flushed else state.log_end_offset, state.replicated_offset)
     if lowest <= state.high_watermark or not state.can_commit:
         return False
-    state.high_watermark = Offset(lowest)
+    state.high_watermark = lowest  # type: ignore[assignment]
     return True
+
+
+def watermark_moved(state: AppendState) -> None:
+    """Tell all that wait for the high watermark."""
+    if state.uncommitted is not None:
+        state.uncommitted.commit(state.high_watermark)
+    state.waiting_commits.complete(state.high_watermark)
+    state.waiting_fetches.watermark_moved()

@@ -1,7 +1,7 @@
 """What a partition knows about one idempotent producer, as a value and packed into bytes.
 
 Layer 1, pure. A table keeps its entries packed: each batch then makes one small object, which the collector does not
-track and which `compiled/append/_sequences.h` can read and write. The packed form never leaves the process.
+track. The packed form never leaves the process.
 """
 
 from __future__ import annotations
@@ -17,12 +17,15 @@ SEQUENCE_MAX: Final = (1 << 31) - 1
 BATCHES_REMEMBERED: Final = 5
 """Kafka's NUM_BATCHES_TO_RETAIN: the most batches that an idempotent producer may have in flight."""
 
-HEAD: Final = Struct("=iiqq")
+HEAD: Final = Struct("<iiqq")
 """Epoch, coordinator epoch, `open_from` and `marked_ms`. The batches follow, oldest first."""
-WRITTEN: Final = Struct("=iiqqq")
+WRITTEN: Final = Struct("<iiqqq")
 
 _HEAD_BYTES: Final = HEAD.size
+_WRITTEN_BYTES: Final = WRITTEN.size
 _KEPT_BYTES: Final = (BATCHES_REMEMBERED - 1) * WRITTEN.size
+_pack_head: Final = HEAD.pack
+_pack_written: Final = WRITTEN.pack
 
 
 class Written(NamedTuple):
@@ -77,9 +80,36 @@ def unpack(packed: bytes) -> ProducerEntry:
     return ProducerEntry(epoch, batches, coordinator_epoch, open_from, marked_ms)
 
 
+def epoch_of(packed: bytes) -> int:
+    return _number(packed, 0, 4)
+
+
+def coordinator_epoch_of(packed: bytes) -> int:
+    return _number(packed, 4, 4)
+
+
 def open_from_of(packed: bytes) -> int:
-    open_from: int = HEAD.unpack_from(packed)[2]
-    return open_from
+    return _number(packed, 8, 8)
+
+
+def last_sequence_of(packed: bytes) -> int:
+    return _number(packed, len(packed) - _WRITTEN_BYTES + 4, 4) if len(packed) > _HEAD_BYTES else -1
+
+
+def _number(packed: bytes, at: int, size: int) -> int:
+    """Compiled, this is ten times as fast as a `Struct`."""
+    value = (packed[at + size - 1] ^ 0x80) - 0x80
+    for lower in range(at + size - 2, at - 1, -1):
+        value = value * 256 + packed[lower]
+    return value
+
+
+def find(packed: bytes, base_sequence: int, last_delta: int) -> Written | None:
+    """The remembered batch with exactly the same sequence numbers, if any."""
+    for written in unpack(packed).batches:
+        if (written.base_sequence, written.last_sequence) == (base_sequence, sequence_after(base_sequence, last_delta)):
+            return written
+    return None
 
 
 def newest_of(packed: bytes) -> tuple[int, ...] | None:
@@ -89,12 +119,19 @@ def newest_of(packed: bytes) -> tuple[int, ...] | None:
 
 def batches_of(packed: bytes | None, epoch: int) -> bytes:
     """The packed batches of the entry, unless it has another epoch."""
-    return b"" if packed is None or HEAD.unpack_from(packed)[0] != epoch else packed[_HEAD_BYTES:]
+    return b"" if packed is None or epoch_of(packed) != epoch else packed[_HEAD_BYTES:]
+
+
+def pack_written(base_sequence: int, last_sequence: int, base_offset: int, last_offset: int, time_ms: int) -> bytes:
+    return _pack_written(base_sequence, last_sequence, base_offset, last_offset, time_ms)
 
 
 def with_batch(before: bytes | None, epoch: int, coordinator_epoch: int, open_from: int, written: bytes) -> bytes:
     """The entry that follows `before` when the packed batch `written` is its newest."""
-    return HEAD.pack(epoch, coordinator_epoch, open_from, -1) + batches_of(before, epoch)[-_KEPT_BYTES:] + written
+    head = _pack_head(epoch, coordinator_epoch, open_from, -1)
+    if before is None or epoch_of(before) != epoch:
+        return head + written
+    return head + before[max(_HEAD_BYTES, len(before) - _KEPT_BYTES) :] + written
 
 
 class Entries(Mapping[int, ProducerEntry]):

@@ -6,20 +6,15 @@ Layer 2, pure. `runs` verifies the batches that are served.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from struct import Struct
 from typing import Final, NamedTuple
 
 from crc32c import crc32c
 
-from raftkafka.record.header import CRC_START, HEADER_BYTES, LENGTH_OVERHEAD, MAGIC
-from raftkafka.settings.values import INT64_MAX
+from raftkafka.record.batch_cursor import BatchCursor
+from raftkafka.record.header import CRC_START, HEADER_BYTES, MAGIC
 
 Buffer = bytes | bytearray | memoryview
 
-BATCH_BYTES_MAX: Final = 128 << 20
-"""No frame, and so no batch, is larger (`socket.request.max.bytes`). Limits the read that a damaged length causes."""
-
-_WHOLE: Final = Struct(">qiibIhi8xqqhi")
 _MAGIC_AT: Final = 16
 _MAGIC_BYTE: Final = bytes([MAGIC])
 
@@ -45,39 +40,25 @@ class StoredBatch(NamedTuple):
 
 def shape_at(buffer: Buffer, position: int) -> StoredBatch | None:
     """Parse the header at `position`, where at least 61 bytes must follow. Return None if it is implausible."""
-    (
-        base_offset,
-        length,
-        epoch,
-        magic,
-        crc,
-        attributes,
-        last_delta,
-        max_timestamp,
-        producer_id,
-        producer_epoch,
-        sequence,
-    ) = _WHOLE.unpack_from(buffer, position)
-    if producer_id < 0:
-        sequence = -1
-    size = length + LENGTH_OVERHEAD
-    if magic != MAGIC or not HEADER_BYTES <= size <= BATCH_BYTES_MAX or base_offset < 0 or last_delta < 0 or epoch < -1:
+    return _shape_at(BatchCursor(memoryview(buffer)), position)
+
+
+def _shape_at(batch: BatchCursor, position: int) -> StoredBatch | None:
+    batch.seek(position)
+    if not batch.is_plausible():
         return None
-    last_offset = base_offset + last_delta
-    if last_offset >= INT64_MAX:
-        return None  # no offset could follow it
     return StoredBatch(
         position,
-        size,
-        base_offset,
-        last_offset,
-        epoch,
-        max_timestamp,
-        crc,
-        producer_id,
-        producer_epoch,
-        sequence,
-        attributes,
+        batch.size,
+        batch.base_offset,
+        batch.base_offset + batch.last_delta,
+        batch.leader_epoch,
+        batch.largest_ms,
+        batch.crc,
+        batch.producer_id,
+        batch.producer_epoch,
+        batch.sequence if batch.producer_id >= 0 else -1,
+        batch.attributes,
     )
 
 
@@ -92,10 +73,10 @@ def walk(buffer: Buffer) -> Iterator[StoredBatch]:
 
     The last batch may extend past the buffer. Checksums are not verified.
     """
-    position = 0
+    cursor, position = BatchCursor(memoryview(buffer)), 0
     last = len(buffer) - HEADER_BYTES
     while position <= last:
-        batch = shape_at(buffer, position)
+        batch = _shape_at(cursor, position)
         if batch is None:
             return
         yield batch

@@ -18,9 +18,8 @@ from raftkafka.ports.disk import Disk, File
 from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.replica.epochs import EpochHistory
 from raftkafka.replica.producers import ProducerTable
-from raftkafka.storage.append.appender import MalformedMarkerError
-from raftkafka.storage.append.appending import Appended
-from raftkafka.storage.append.compiled_appender import appender_class
+from raftkafka.storage.append.appended import Appended
+from raftkafka.storage.append.appender import Appender, MalformedMarkerError
 from raftkafka.storage.append.truncation import LogTruncation
 from raftkafka.storage.cleanup.compaction import Compactor
 from raftkafka.storage.cleanup.expiry import Expiry
@@ -107,7 +106,7 @@ class Log:
             before_swap=partial(_before_swap, segments, producers),
             saved=self.saved,
         )
-        state = self.appender = appender_class()(
+        state = self.appender = Appender(
             str(self), recovered, config, segments=segments, epoch_file=epoch_file, producer_state=producers
         )
         state.journal_key = ENTRY_KEY.pack(*topic_partition)

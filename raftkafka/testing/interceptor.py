@@ -1,34 +1,26 @@
 """Sits between the listeners and the handlers of an in-process node: it injects faults and writes the story. Layer 6.
 
 Requests are decoded at this point, so every client and protocol is treated alike. Invariants: requests of nodes and of the cluster's
-own clients pass unchanged and unrecorded. While an API has no fault, its requests take the same paths as in a real node.
+own clients pass unchanged and unrecorded.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final
 
-from raftkafka.broker.requests.plain_requests import FailedRows, Served
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.broker.shares.share_partition import SharePartition
-from raftkafka.group.commits import refused_commit
-from raftkafka.group.records import OffsetRecord
 from raftkafka.listeners.clients.context import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
-from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetCommitPartition, OffsetCommitTopic
-from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.groups import FindCoordinator
 from raftkafka.model.api.partitions import CreatePartitions
-from raftkafka.model.api.produce import ProduceResponse
 from raftkafka.model.api.topics import CreateTopics
 from raftkafka.model.context import RequestContext
-from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.slices import unpaused
+from raftkafka.model.errors import ApiError
 from raftkafka.share.spans import Span
 from raftkafka.testing.faults.injection import Injection
 from raftkafka.testing.faults.plan import FaultPlan
@@ -37,7 +29,6 @@ from raftkafka.testing.new_topics import NewTopics
 from raftkafka.testing.properties import OWN_CLIENT_ID
 from raftkafka.testing.share_records import Fates
 from raftkafka.testing.story import Story
-from raftkafka.wire.kafka.session import KafkaSession
 
 _REVEALS_TOPICS: Final = (Metadata, FindCoordinator, CreateTopics, CreatePartitions)
 
@@ -68,40 +59,8 @@ class NodeInterceptor:
     def closed(self, context: RequestContext, reason: str) -> None:
         self.narrator.closed(context, reason)
 
-    def needs_dispatch(self, context: RequestContext, api: type[Request]) -> bool:
-        return not _is_own(context) and self._injection.must_see(api)
-
-    def fetched(self, context: RequestContext, in_session: Fetch | None, served: Served) -> None:
-        if _is_own(context):
-            return
-        if in_session is not None:
-            self._injection.note(in_session, FetchResponse(session_id=in_session.session_id, partitions=()))
-        if served:
-            self.narrator.read(context, [partition.topic_partition for partition, _ in served])
-
-    def appended(self, context: RequestContext, frame: bytes) -> Callable[[FailedRows], None]:
-        [incoming], _, _ = KafkaSession(request_max_bytes=len(frame), names=self._store).receive(memoryview(frame))
-        request = incoming.request
-        assert request is not None
-        if _is_own(context):
-            return lambda _: None
-        self.narrator.asked(context, request)
-        return lambda failed: self.narrator.answered(context, request, ProduceResponse(partitions=failed))
-
-    def committed(self, context: RequestContext, records: Sequence[OffsetRecord], code: ErrorCode) -> None:
-        if _is_own(context):
-            return
-        topics = [
-            OffsetCommitTopic(
-                name=each.topic,
-                partitions=(OffsetCommitPartition(partition=each.partition, committed_offset=each.value.offset),),
-            )
-            for each in records
-            if each.value is not None
-        ]
-        request = OffsetCommit(group_id=records[0].group_id, topics=tuple(topics))
-        with unpaused():
-            self.narrator.answered(context, request, refused_commit(request, code))
+    def wants(self, context: RequestContext, api: type[Request]) -> bool:
+        return not _is_own(context)
 
     async def stop(self) -> None:
         """Drop the responses that are still waiting."""

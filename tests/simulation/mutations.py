@@ -23,7 +23,6 @@ from raftkafka.broker.handlers import plain_fetch
 from raftkafka.broker.logs.found_logs import FoundLogs
 from raftkafka.broker.membership.registration import Registration
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.partitions.purgatory import FetchWaiters
 from raftkafka.broker.produce.commits import Commits
 from raftkafka.broker.replication import progress
 from raftkafka.broker.replication.fetcher import LeaderFetcher
@@ -38,6 +37,7 @@ from raftkafka.model.ids import NO_NODE
 from raftkafka.replica import append_rules, follower
 from raftkafka.replica.leader import LeaderState
 from raftkafka.replica.producers import ProducerTable
+from raftkafka.replica.waiters import FetchWaiters
 from raftkafka.storage import batches
 from raftkafka.storage.recovery import scan
 from tests.simulation.appends import in_python

@@ -10,14 +10,13 @@ from functools import partial
 from typing import Final
 
 from raftkafka.broker.authorization.authorizer import Authorizer
-from raftkafka.broker.authorization.rules import Access, at_controller, unrestricted
+from raftkafka.broker.authorization.rules import Access, at_controller, in_handler, unrestricted
 from raftkafka.broker.authorization.table import CONTROLLER_RULES, RULES
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes
 from raftkafka.broker.responses.pending import Outcome, Pending
 from raftkafka.broker.turns import in_slices
 from raftkafka.model.api import Request, Response, name_of
-from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, InvariantViolationError
 from raftkafka.model.ids import NO_NODE
@@ -73,7 +72,11 @@ class AuthorizedDispatch:
             raise ApiError(ErrorCode.UNSUPPORTED_VERSION, f"{type(request).__name__} is not served here") from None
         if not self._was_current:
             self._was_current = self._is_current()
-            if not self._was_current and rule is not unrestricted and not self._authorizer.is_super_user(context):
+            if (
+                not self._was_current
+                and rule not in (unrestricted, in_handler)
+                and not self._authorizer.is_super_user(context)
+            ):
                 return self._later(context, request)
         access = Access(
             authorizer=self._authorizer, image=self._store.image, settings=self._settings, context=context, api=api
@@ -81,9 +84,6 @@ class AuthorizedDispatch:
         return rule(access, request, partial(self._dispatch, context))
 
     def _later(self, context: RequestContext, request: Request) -> Pending[Response]:
-        if isinstance(request, Produce):
-            # The node leads nothing yet, and the records are valid only until this returns.
-            raise ApiError(ErrorCode.NOT_LEADER_OR_FOLLOWER, NOT_READY)
         # A copy, because later requests change the context of the connection.
         return Pending.of(self._once_current(replace(context), request))
 

@@ -118,6 +118,11 @@ def unrestricted(access: Access, request: Any, proceed: Proceed) -> Outcome:
     return proceed(request)
 
 
+def in_handler(access: Access, request: Any, proceed: Proceed) -> Outcome:
+    """The API is served as a table, and its handler asks `permits.Permits`."""
+    return proceed(request)
+
+
 def at_controller(access: Access, request: Any, proceed: Proceed) -> Outcome:
     """The handler only forwards the request, and the controller applies the API's row of `CONTROLLER_RULES`."""
     return proceed(request)

@@ -24,6 +24,7 @@ from raftkafka.broker.authorization.rules import (
     Access,
     Rule,
     at_controller,
+    in_handler,
     on_cluster,
     on_each,
     on_group,
@@ -201,7 +202,7 @@ def _check_log_dirs(access: Access, request: DescribeLogDirs, proceed: Proceed) 
 
 RULES: Final[Mapping[type[Request], Rule]] = {
     # Records
-    Produce: topics.check_produce,
+    Produce: in_handler,
     Fetch: topics.check_fetch,
     ListOffsets: topic_rows(_O.DESCRIBE),
     OffsetForLeaderEpoch: _check_epochs,

@@ -8,15 +8,13 @@ from typing import Final
 
 from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.authorization.hidden_names import without_texts
-from raftkafka.broker.authorization.rules import ERRORS, Access, topic_rows
+from raftkafka.broker.authorization.rules import ERRORS, Access
 from raftkafka.broker.authorization.topic_changes import why_not_create
-from raftkafka.broker.produce.checked_rows import refused_whole
 from raftkafka.broker.responses.partial_refusals import Proceed, after
 from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata, MetadataResponse
 from raftkafka.model.api.history import DescribePartitionHistory
-from raftkafka.model.api.produce import Produce
 from raftkafka.model.api.producers import InitProducerId
 from raftkafka.model.api.schedules import CancelScheduled
 from raftkafka.model.api.tiers import DescribeTiers, DescribeTiersResponse
@@ -24,7 +22,6 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.record.framing import has_transactional_batch
 
 _READ: Final = AclOperation.READ
 _WRITE: Final = AclOperation.WRITE
@@ -33,38 +30,6 @@ _CLUSTER: Final = AclResourceType.CLUSTER
 _TRANSACTIONAL_ID: Final = AclResourceType.TRANSACTIONAL_ID
 _NONE: Final = ErrorCode.NONE
 _REFUSED: Final = ERRORS[_TOPIC]
-
-_produce_rows: Final = topic_rows(_WRITE)
-
-
-def check_produce(access: Access, request: Produce, proceed: Proceed) -> Outcome:
-    """One transactional batch without the right to a transactional id refuses the whole request."""
-    name, rows = request.transactional_id, request.partitions
-    if name is None or not access.may(_WRITE, _TRANSACTIONAL_ID, name):
-        for row in sliced_rows(rows):
-            if has_transactional_batch(row.records):
-                access.authorizer.refused(access.context, _WRITE, _TRANSACTIONAL_ID, name or "", api=access.api)
-                return refused_whole(access.context, request, ERRORS[_TRANSACTIONAL_ID])
-        if name is not None:
-            request = replace(request, transactional_id=None, adds_partitions=False)
-    return proceed(request) if access.may_all(_WRITE, rows) else _produce_partly(access, request, proceed)
-
-
-def _produce_partly(access: Access, request: Produce, proceed: Proceed) -> Outcome:
-    if request.acks:
-        for row in sliced_rows(request.partitions):
-            if access.topic_name(row.topic_id) is None:
-                access.context.refused_batches.note(row, ErrorCode.UNKNOWN_TOPIC_ID)
-        return _produce_rows(access, request, proceed)
-    allowed = tuple(
-        [each for each in sliced_rows(request.partitions) if access.why_not_topic(_WRITE, each.topic_id) is _NONE]
-    )
-    if len(allowed) == len(request.partitions):
-        return proceed(request)
-    if allowed:
-        proceed(replace(request, partitions=allowed))
-    access.context.unanswered = _REFUSED
-    return None
 
 
 def check_cancel(access: Access, request: CancelScheduled, proceed: Proceed) -> Outcome:

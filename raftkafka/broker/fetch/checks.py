@@ -16,8 +16,8 @@ from raftkafka.model.api.fetch import AbortedTransaction, EpochEndOffset, Fetch,
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, LeaderEpoch, NodeId, Offset, ProducerId, TopicIdPartition
 from raftkafka.replica import append_rules
-from raftkafka.replica.append_state import AppendState
 from raftkafka.replica.disk_errors import disk_refusal
+from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.read.planned_read import ReadResult
 
 SelectsReplica = Callable[[Partition, FetchPartition, str], NodeId]
@@ -109,7 +109,7 @@ class FetchChecks:
                 follower.told_watermark = row.sent_watermark
 
 
-def may_read_tail(state: AppendState, leader_epoch: int, offset: int) -> bool:
+def may_read_tail(state: Appender, leader_epoch: int, offset: int) -> bool:
     """Whether a consumer's row passes `FetchChecks.check` at a leader, and asks for an offset that only the log has.
 
     Its twin has the same name in `compiled/append/_fetch_rows.h`.

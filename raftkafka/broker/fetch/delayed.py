@@ -12,9 +12,9 @@ from typing import Final
 
 from raftkafka.broker.fetch.lane import Lane
 from raftkafka.broker.fetch.request import FetchRequest
-from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.model.api.fetch import FetchResponse
+from raftkafka.replica.waiters import WAIT_MAX_S
 
 REREAD_FREE_BYTES: Final = 1 << 20
 REREAD_BYTES_PER_S: Final = 50 << 20

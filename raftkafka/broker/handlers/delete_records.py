@@ -17,7 +17,6 @@ from typing import Final
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.turns import in_slices
@@ -28,6 +27,7 @@ from raftkafka.model.errors import ApiError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, Offset, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import INTERNAL_TOPICS
+from raftkafka.replica.waiters import WAIT_MAX_S
 
 _log: Final = logging.getLogger("raftkafka.broker")
 

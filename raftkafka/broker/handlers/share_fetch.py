@@ -11,7 +11,6 @@ from typing import Final
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.handlers.share_groups import check_started
 from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.shares.acknowledging import Acknowledging, check_right
@@ -43,6 +42,7 @@ from raftkafka.model.encoding.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import GroupId, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced_rows
+from raftkafka.replica.waiters import WAIT_MAX_S
 from raftkafka.share.delivery import has_turn
 from raftkafka.share.timeouts import REQUEST_TIMEOUT_S
 

@@ -131,7 +131,6 @@ class TaskKind(StrEnum):
     TRANSACTION_END = "end of a transaction", Unit.TRANSACTION, _RESTARTS
     TRANSACTION_TIMEOUTS = "timeouts of transactions", Unit.TRANSACTION
     MARKERS = "transaction markers", Unit.TRANSACTION
-    UNANSWERED_BATCHES = "transactional batches without an answer", Unit.REQUEST
     TRANSACTION_EXPIRY = "expiry of transactional ids", Unit.TASK, _RESTARTS
 
     # Links
@@ -195,7 +194,6 @@ _REMEDIES: Final[dict[Action, set[TaskKind]]] = {
         TaskKind.TRANSACTION_END,
         TaskKind.TRANSACTION_TIMEOUTS,
         TaskKind.MARKERS,
-        TaskKind.UNANSWERED_BATCHES,
     },
     Action.CHECK_DEAD_LETTERS: {TaskKind.DEAD_LETTERS},
     Action.REDUCE_BACKLOG: {TaskKind.BACKLOGS},

@@ -1,7 +1,7 @@
 """One replica on this node: its log, its role, and its delayed requests.
 
-Layer 3. Its role and its offsets are stored in the log's append state, which compiled code shares
-(docs/design/produce.md). The high watermark moves by `replica.append_rules` on a leader, and by the leader's fetch
+Its role and its offsets are stored in the log's append state (docs/design/produce.md). The
+high watermark moves by `replica.append_rules` on a leader, and by the leader's fetch
 responses on a follower. `roles` has the steps of a role change, `fitness` decides when a replica should give up its
 role, and `replication.progress` records how far a leader's followers are.
 """
@@ -17,7 +17,6 @@ from typing import Protocol
 from raftkafka.broker.partitions.disk_space import DiskSpace
 from raftkafka.broker.partitions.follower_starts import FollowerStarts
 from raftkafka.broker.partitions.mirror_rules import append_stand_in_marker, write_refusal
-from raftkafka.broker.partitions.purgatory import CommitQueue, FetchWaiters
 from raftkafka.broker.partitions.remote import RemoteTier
 from raftkafka.broker.partitions.roles import Roles, apply_min_insync_replicas, set_head
 from raftkafka.metadata.image import PartitionState
@@ -42,6 +41,7 @@ from raftkafka.replica import append_rules
 from raftkafka.replica.disk_errors import disk_refusal
 from raftkafka.replica.leader import LeaderState
 from raftkafka.replica.uncommitted import Backlog
+from raftkafka.replica.waiters import CommitQueue, OnDone
 from raftkafka.settings.values import INT64_MAX, FlushPolicy
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.log import Appended, Log
@@ -95,18 +95,18 @@ class Partition:
         self.appender.read_only = write_refusal(self.topic, self.mirror, has_registry)
         self.topic_partition: TopicIdPartition = log.topic_partition
         self.counters = PartitionCounters()
-        self.waiting_fetches = FetchWaiters(self.appender.followers, self.appender.consumers)
-        self.waiting_commits = CommitQueue(self.appender.waits)
+        self.waiting_fetches = self.appender.waiting_fetches
+        self.waiting_commits = self.appender.waiting_commits
         self.leader_id: NodeId = NO_NODE
         self.state: PartitionState | None = None
         self.min_insync_replicas = 1
         self.on_offline: Callable[[Partition], None] | None = None
         """Set by the replica table."""
         self.node_id = node_id
-        self._flusher = flusher
+        self.flusher = flusher
         self.syncs_always = self.appender.counts_flushed = flush_policy is FlushPolicy.GROUP
         """Whether every append is synced. Otherwise `counts_flushed` is set only while `flush.messages` demands a sync."""
-        self.waiting_syncs = CommitQueue([])
+        self.waiting_syncs = CommitQueue()
         """The batches with acks=1 that wait for such a sync. They complete by the flushed offset."""
         self._sync_timer: asyncio.TimerHandle | None = None
         self.appender.high_watermark = _within(log, high_watermark)
@@ -137,7 +137,8 @@ class Partition:
 
     @property
     def leader(self) -> LeaderState | None:
-        return self.appender.leader
+        leader: LeaderState | None = self.appender.leader
+        return leader
 
     @property
     def leader_epoch(self) -> LeaderEpoch:
@@ -156,12 +157,7 @@ class Partition:
 
     @property
     def earliest_offset(self) -> Offset:
-        """Where the partition begins for clients. The log itself knows only its local start.
-
-        A log begins after its head only if the records between were deleted, and so all older ones.
-        """
-        state = self.appender
-        return state.tier_start if state.log_start_offset <= state.tier_end else state.log_start_offset
+        return self.appender.earliest_offset()
 
     def is_remote(self, offset: int) -> bool:
         """Whether only the object store has this offset."""
@@ -199,9 +195,9 @@ class Partition:
             return
         self._roles.begin_leading(self, state)
         if self.appender.counts_flushed and self.appender.flushed_offset < self.appender.log_end_offset:
-            self._flusher.request(self)
+            self.flusher.request(self)
         # An ISR of one commits its records without waiting for a fetch.
-        self._local_progress()
+        append_rules.note_local_progress(self.appender)
         if state.elr:
             self.isr_may_change(self)
         _log.debug("%s: leading in epoch %d from offset %d", self, self.leader_epoch, self.appender.log_end_offset)
@@ -276,8 +272,8 @@ class Partition:
     def check_leader(self, current_leader_epoch: LeaderEpoch) -> LeaderState:
         """The leader's state. Raises as `append_rules.check_leader`."""
         append_rules.check_leader(self.appender, current_leader_epoch)
-        assert self.appender.leader is not None
-        return self.appender.leader
+        leader: LeaderState = self.appender.leader
+        return leader
 
     def append(
         self,
@@ -395,29 +391,8 @@ class Partition:
 
     def _count(self, appended: Appended) -> Appended:
         if appended.bytes:
-            self.appender.bytes_in += appended.bytes
-            self.appender.records_in += appended.records
-            self.announce()
+            append_rules.announce(self.appender, self, appended.bytes, appended.records)
         return appended
-
-    def announce(self) -> None:
-        """Tell the flusher, the followers and the high watermark that the log has grown.
-
-        The shortcut skips this if only the high watermark has to move, or only the flusher has to be told. So a new duty
-        here needs a condition in `is_settled` of `_shortcut.h` and in `announce` of `_commits.h`.
-        """
-        state = self.appender
-        if state.wants_sync and state.config.limits_unsynced:
-            self.sync_if_due()
-        elif state.counts_flushed or state.wants_sync:
-            self._flusher.request(self)
-        # This runs for every batch, so it makes no call that would find nothing to do.
-        if state.uncommitted is not None:
-            state.uncommitted.add(state.log_end_offset, state.bytes_in)
-        if state.followers:
-            self.waiting_fetches.log_end_moved()
-        if not state.counts_flushed:
-            self._local_progress()
 
     # Deleting records
 
@@ -450,9 +425,9 @@ class Partition:
         """The flusher made everything below `end` durable."""
         self.log.mark_flushed(end, files)
         if self.appender.config.limits_unsynced:
-            self.appender.wants_sync = True  # compiled code must still announce each append
+            self.appender.wants_sync = True
             self._apply_flush_limits()
-        self._local_progress()
+        append_rules.note_local_progress(self.appender)
         if self.waiting_syncs.waits:
             self.waiting_syncs.complete(self.appender.flushed_offset)
 
@@ -463,23 +438,23 @@ class Partition:
         if (before.flush_messages, before.flush_ms) != (config.flush_messages, config.flush_ms):
             self._stop_sync_timer()
             if self._apply_flush_limits():
-                self._flusher.request(self)
-            self._local_progress()
+                self.flusher.request(self)
+            append_rules.note_local_progress(self.appender)
 
     def sync_if_due(self) -> bool:
         """Request the sync that an append needs, if any. True if `flush.messages` puts it before the acknowledgement."""
         is_due = self._apply_flush_limits()
         if self.appender.counts_flushed or self.appender.has_many_unsynced_segments:
-            self._flusher.request(self)
+            self.flusher.request(self)
         return is_due
 
-    def await_due_sync(self, end: int, on_done: Callable[[int, ErrorCode], None], token: int) -> bool:
+    def await_due_sync(self, end: int, on_done: OnDone, token: object) -> bool:
         """Call `on_done` once fewer than `flush.messages` records below `end` are unsynced. False if that is so already."""
         last = end - self.appender.config.flush_messages
         if last < self.appender.flushed_offset:
             return False
         self.waiting_syncs.add(last, on_done, token)
-        self._flusher.request_files(self)
+        self.flusher.request_files(self)
         return True
 
     def _apply_flush_limits(self) -> bool:
@@ -497,24 +472,15 @@ class Partition:
     def _on_sync_timer(self) -> None:
         self._sync_timer = None
         if not self.log.reads.is_closed:
-            self._flusher.request(self)
+            self.flusher.request(self)
 
     def _stop_sync_timer(self) -> None:
         if self._sync_timer is not None:
             self._sync_timer.cancel()
             self._sync_timer = None
 
-    def _local_progress(self) -> None:
-        if self.appender.leader is not None and append_rules.advance_watermark(self.appender):
-            self.watermark_moved()
-
     def watermark_moved(self) -> None:
-        """Tell all that wait for the high watermark. A new duty here needs a condition in `end_journaling` of `_commits.h`."""
-        high_watermark = self.appender.high_watermark
-        if self.appender.uncommitted is not None:
-            self.appender.uncommitted.commit(high_watermark)
-        self.waiting_commits.complete(high_watermark)
-        self.waiting_fetches.watermark_moved()
+        append_rules.watermark_moved(self.appender)
 
     # Following
 

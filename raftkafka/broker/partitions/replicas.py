@@ -14,9 +14,9 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced_sparsely
-from raftkafka.replica.append_state import AppendState
+from raftkafka.storage.append.appender import Appender
 
-Targets = dict[int, tuple[AppendState, Partition]]
+Targets = dict[int, tuple[Appender, Partition]]
 """The partitions of one topic by their index, as plain frames need them."""
 
 

@@ -1,23 +1,20 @@
-"""Produce requests whose batches are appended, but not committed yet (acks=all) or not synced as `flush.messages` demands.
+"""Batches that are appended, but not committed yet (acks=all) or not synced as `flush.messages` demands.
 
-Layer 3. Invariants: a batch is acknowledged only if this broker holds its lease when the batch is committed (I2). A batch
-that is not known to be committed is reported with an unknown outcome (I18).
+Invariants: a batch is acknowledged only if this broker holds its lease when the batch is committed (I2). A batch that is
+not known to be committed is reported with an unknown outcome (I18).
 """
 
-from __future__ import annotations
-
-from abc import abstractmethod
+import asyncio
 from collections.abc import Callable
 from typing import Any, Final
 
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
-from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.responses.timeouts import Timeouts
-from raftkafka.model.api.produce import ProducePartitionResponse, ProduceResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced_rows
-from raftkafka.replica.append_state import Countdown
+from raftkafka.record.produce_table import ProduceTable
+from raftkafka.replica.append_state import AppendState
+from raftkafka.replica.waiters import WAIT_MAX_S, CommitQueue
 
 UNKNOWN_OUTCOME: Final = "appended, but not known to be committed: the outcome is unknown"
 
@@ -33,78 +30,89 @@ class PendingProduces(Timeouts):
         super().__init__(WAIT_MAX_S)
         self.has_lease = has_lease
 
+    async def commit_of(self, partition: Partition, end: int, timeout_s: float) -> ErrorCode:
+        """Wait for the records below `end`, which the broker itself has appended. An error means `UNKNOWN_OUTCOME`."""
+        commit = _OneCommit(self)
+        if partition.high_watermark < end:
+            commit.await_commit(partition.appender, None, end)
+        if commit.begin_timeout(timeout_s):
+            await commit.done.wait()
+        return commit.code
 
-class Commits(Countdown):
-    """The batches of one request that wait for their commit. A row is known by its `position`.
 
-    The object itself is the callback of their waits, so that compiled code can count it down without a call.
-    """
-
-    __slots__ = ("_all", "_rows")
+class Commits:
+    """The batches of one request that wait. A batch is known by its `row`. The object is the callback of their waits."""
 
     def __init__(self, waiting: PendingProduces) -> None:
-        self._all, self.has_lease, self.open = waiting, waiting.has_lease, 0
-        self._rows: list[Any] = []
-        """Tuples that begin with a partition and a position. They include all rows that wait."""
+        self._all, self._has_lease = waiting, waiting.has_lease
+        self._open = 0
+        self._waits: list[tuple[CommitQueue, object]] = []
 
-    def await_commit(self, partition: Partition, position: int, end: int) -> None:
-        """Row `position` waits for the high watermark of `partition` to reach `end`. It must still be below it."""
-        self._rows.append((partition, position))
-        self.open += 1
-        partition.waiting_commits.add(end - 1, self, position)
+    def await_commit(self, state: AppendState, row: object, end: int) -> None:
+        """The row waits for the high watermark to reach `end`. It must still be below it."""
+        self._waits.append((state.waiting_commits, row))
+        self._open += 1
+        state.waiting_commits.add(end - 1, self, row)
 
-    def await_due_sync(self, partition: Partition, position: int, end: int) -> None:
-        """Row `position`, which has acks=1, waits if `flush.messages` demands a sync of the records below `end`."""
-        if partition.await_due_sync(end, self, position):
-            self._rows.append((partition, position))
-            self.open += 1
+    def await_due_sync(self, partition: Partition, row: object, end: int) -> None:
+        """The row, which has acks=1, waits if `flush.messages` demands a sync of the records below `end`."""
+        if partition.await_due_sync(end, self, row):
+            self._waits.append((partition.waiting_syncs, row))
+            self._open += 1
+
+    def begin_timeout(self, timeout_s: float) -> bool:
+        """No further row will wait. False if none waits any longer, and then `finish` is not called."""
+        if self._open:
+            self._all.add(self, timeout_s)
+        return self._open > 0
 
     def expire(self) -> None:
         """Time out the request. The batches stay in the log and may still be committed."""
-        for partition, position, *_ in sliced_rows(self._rows):
-            if partition.waiting_commits.discard(self, position) or partition.waiting_syncs.discard(self, position):
-                self(position, ErrorCode.REQUEST_TIMED_OUT)
+        for queue, row in sliced_rows(self._waits):
+            if queue.discard(self, row):
+                self(row, ErrorCode.REQUEST_TIMED_OUT)
 
-    def __call__(self, position: int, code: ErrorCode) -> None:
-        self.open -= 1
+    def __call__(self, row: object, code: ErrorCode) -> None:
+        self._open -= 1
         if code is not _NONE:
-            self.fail(position, code, UNKNOWN_OUTCOME)
-        elif not self.has_lease():
+            self.fail(row, code)
+        elif not self._has_lease():
             # The lease expired while the batch waited for a sync: another broker may already lead.
-            self.fail(position, ErrorCode.NOT_LEADER_OR_FOLLOWER, UNKNOWN_OUTCOME)
-        if not self.open and self._all.deadlines.pop(self, None) is not None:
-            self._finish()
+            self.fail(row, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        if not self._open and self._all.deadlines.pop(self, None) is not None:
+            self.finish()
 
-    @abstractmethod
-    def fail(self, position: int, code: ErrorCode, message: str | None) -> None:
+    def fail(self, row: Any, code: ErrorCode) -> None:
         """Replace the success of a row by an error."""
+        raise NotImplementedError
 
-    @abstractmethod
-    def _finish(self) -> None:
-        """No row waits any longer. It is called only after `PendingProduces.add`."""
+    def finish(self) -> None:
+        """No row waits any longer."""
+        raise NotImplementedError
 
 
-class PendingProduce(Commits):
-    """The answer to a decoded request while some of its batches wait for their commit."""
+class RowCommits(Commits):
+    """Those of a Produce table."""
 
-    __slots__ = ("_answer", "_responses")
-
-    def __init__(self, responses: list[ProducePartitionResponse], waiting: PendingProduces) -> None:
+    def __init__(self, waiting: PendingProduces, table: ProduceTable) -> None:
         Commits.__init__(self, waiting)
-        self._responses = responses
+        self._table = table
 
-    def start(self, timeout_s: float) -> ProduceResponse | Pending[ProduceResponse]:
-        if not self.open:
-            return ProduceResponse(partitions=tuple(self._responses))
-        self._answer: Pending[ProduceResponse] = Pending()
-        self._all.add(self, timeout_s)
-        return self._answer
+    def fail(self, row: Any, code: ErrorCode) -> None:
+        row.fail(code, UNKNOWN_OUTCOME)
 
-    def fail(self, position: int, code: ErrorCode, message: str | None) -> None:
-        response = self._responses[position]
-        self._responses[position] = ProducePartitionResponse(
-            topic_id=response.topic_id, partition=response.partition, error_code=code, error_message=message
-        )
+    def finish(self) -> None:
+        self._table.finish()
 
-    def _finish(self) -> None:
-        self._answer.set_result(ProduceResponse(partitions=tuple(self._responses)))
+
+class _OneCommit(Commits):
+    def __init__(self, waiting: PendingProduces) -> None:
+        Commits.__init__(self, waiting)
+        self.code = _NONE
+        self.done = asyncio.Event()
+
+    def fail(self, row: Any, code: ErrorCode) -> None:
+        self.code = code
+
+    def finish(self) -> None:
+        self.done.set()

@@ -26,13 +26,10 @@ from raftkafka.broker.replication.followed import BEYOND_END, Followed
 from raftkafka.broker.replication.imports import compare_import, keeps_import
 from raftkafka.broker.replication.tails import may_differ
 from raftkafka.broker.replication.truncations import Truncations
-from raftkafka.compiled import COMPILED
 from raftkafka.model.api.fetch import START_AGAIN, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, Offset, TimestampMs, TopicIdPartition
 from raftkafka.model.slices import FEW_ROWS, pause, sliced
-from raftkafka.record.compiled import IS_COMPILED
-from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica import follower
 from raftkafka.storage.batches import walk
 
@@ -71,8 +68,6 @@ class Answers:
         self._writer_of = writer_of
         self._now_ms = now_ms
         self._truncations = Truncations()
-        self._whole_bytes = APPEND_BYTES if IS_COMPILED and COMPILED.get() else APPEND_BATCHES * HEADER_BYTES
-        """Records up to this size are appended without counting their batches. Compiled code needs little time for each."""
 
     def stop(self) -> None:
         self._truncations.stop()
@@ -129,7 +124,7 @@ class Answers:
         if may_hang or (awaits_upload and start > log.appender.high_watermark):
             _start_at_end(partition)
         if size:
-            for piece in (records,) if size <= self._whole_bytes else _pieces(records):
+            for piece in (records,) if size <= APPEND_BYTES else _pieces(records):
                 if appended and not self._is_same_after_pause(partition):
                     return appended
                 if followed.is_moving_in(partition) and not partition.space.takes_copy(len(piece)):

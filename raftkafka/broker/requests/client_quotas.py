@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from typing import Any, Final, NamedTuple
 
 from raftkafka.broker.metadata_store import MetadataStore
@@ -19,7 +20,6 @@ from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, QuotaEntity
 from raftkafka.metadata.quotas import CONSUMER_BYTE_RATE, PRODUCER_BYTE_RATE, REQUEST_PERCENTAGE, QuotaOf, quota_of
 from raftkafka.model.api.fetch import Fetch, FetchResponse
-from raftkafka.model.api.produce import Produce
 from raftkafka.model.api.share_fetch import ShareFetch, ShareFetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.slices import with_own_time
@@ -54,18 +54,18 @@ class ByteRate:
         else:
             samples.append((now, count))
 
-    def excess_s(self, rate: float, now: float, more: int = 0) -> float:
-        """Idle seconds needed to get back within `rate` after `more` bytes; 0 if it is not exceeded."""
+    def excess_s(self, rate: float, now: float) -> float:
+        """Idle seconds needed to get back within `rate`; 0 if it is not exceeded."""
         samples = self._samples
         while samples and now - samples[0][0] >= self.num * self.size_s:
             self._total -= samples.popleft()[1]
-        if not samples and not more:
+        if not samples:
             return 0.0
         # A new client is treated as previously idle, so it may start with a burst.
-        elapsed_s = now - samples[0][0] if samples else 0.0
+        elapsed_s = now - samples[0][0]
         missing = self.num - 1 - int(elapsed_s / self.size_s)
         window_s = elapsed_s + max(0, missing) * self.size_s
-        return max(0.0, (self._total + more) / rate - window_s)
+        return max(0.0, self._total / rate - window_s)
 
 
 class _Limits(NamedTuple):
@@ -126,42 +126,22 @@ class ClientQuotas:
 
     # Produce
 
-    def on_produce(self, context: RequestContext, request: Produce) -> int:
+    def on_produce(self, context: RequestContext, size_bytes: int) -> int:
         """Count the request's bytes before it is handled, and return the throttle time in milliseconds."""
         quota = self.limits(context).produce
         if quota is None:
             return 0
-        return self._count(context, PRODUCER_BYTE_RATE, quota, sum([len(each.records) for each in request.partitions]))
-
-    # Plain frames. `key` names a quota, which counts bytes or, for REQUEST_PERCENTAGE, seconds of work.
-
-    def applies(self, context: RequestContext, key: str) -> bool:
-        return self.limits(context)[_KEYS.index(key)] is not None and not context.is_node
-
-    def has_headroom(self, context: RequestContext, key: str, count: int) -> bool:
-        """Whether the client can use `count` more without being throttled."""
-        quota = self.limits(context)[_KEYS.index(key)]
-        if quota is None:
-            return True
-        rate = quota.rate / 100 if key == REQUEST_PERCENTAGE else quota.rate
-        return not self._rate(key, quota.shares).excess_s(rate, self._now(), count)
-
-    def charge(self, context: RequestContext, key: str, count: float) -> None:
-        """Count what was served after `has_headroom`. If it took too long, the next request is throttled."""
-        if (quota := self.limits(context)[_KEYS.index(key)]) is not None:
-            self._rate(key, quota.shares).record(count, self._now())
+        return self._count(context, PRODUCER_BYTE_RATE, quota, size_bytes)
 
     # Time
 
-    def timed(self, context: RequestContext, work: Callable[[], Any]) -> Any:
-        """Run `work`, charge the client for the event loop time, and add the throttle time to the response."""
+    def timed[Given, T](self, context: RequestContext, work: Callable[[Given], T], given: Given) -> tuple[T, int]:
+        """Run `work`, and charge the client for the event loop time. Also returns the throttle time in milliseconds."""
         quota = self.limits(context).request
         if quota is None:
-            return work()
-        outcome, spent_s = with_own_time(work, self.spent_s)
-        share = QuotaOf(quota.rate / 100, quota.shares)
-        throttle_ms = self._count(context, REQUEST_PERCENTAGE, share, spent_s)
-        return with_throttle(outcome, throttle_ms) if throttle_ms else outcome
+            return work(given), 0
+        outcome, spent_s = with_own_time(partial(work, given), self.spent_s)
+        return outcome, self._count(context, REQUEST_PERCENTAGE, QuotaOf(quota.rate / 100, quota.shares), spent_s)
 
     # Fetch and ShareFetch
 

@@ -16,7 +16,6 @@ from raftkafka.broker.responses.error_codes import error_of
 from raftkafka.broker.responses.pending import Outcome, Pending, adapted, mapped, outcome_of
 from raftkafka.model.api import Request, name_of, response_of
 from raftkafka.model.api.fetch import Fetch
-from raftkafka.model.api.produce import Produce
 from raftkafka.model.api.share_fetch import ShareFetch
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -93,9 +92,12 @@ class Dispatch:
     def _serve(self, context: RequestContext, request: Request) -> Outcome:
         """Call the handler. Nodes are never throttled."""
         _, handler, response_type, is_pure = self._handlers[type(request)]
+        outcome: Any
         if self._quotas.active and not context.is_node:
-            metered = partial(self._metered, context, request, adapted(handler, is_pure=is_pure))
-            outcome: Any = self._quotas.timed(context, metered)
+            metered = partial(self._metered, context, adapted(handler, is_pure=is_pure))
+            outcome, throttle_ms = self._quotas.timed(context, metered, request)
+            if throttle_ms:
+                outcome = with_throttle(outcome, throttle_ms)
         else:
             outcome = handler(context, request)
         return outcome if type(outcome) is response_type else outcome_of(outcome, is_pure)
@@ -105,14 +107,10 @@ class Dispatch:
         return response
 
     def _metered(
-        self, context: RequestContext, request: Request, handler: Callable[[RequestContext, Any], Outcome]
+        self, context: RequestContext, handler: Callable[[RequestContext, Any], Outcome], request: Request
     ) -> Outcome:
         """Call the handler within the client's quotas."""
         quotas = self._quotas
-        if isinstance(request, Produce):
-            throttle_ms = quotas.on_produce(context, request)
-            produced = handler(context, request)
-            return with_throttle(produced, throttle_ms) if throttle_ms else produced
         if isinstance(request, Fetch | ShareFetch):
             return mapped(handler(context, quotas.bounded(context, request)), partial(quotas.on_fetched, context))
         return handler(context, request)

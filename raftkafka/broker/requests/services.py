@@ -17,6 +17,7 @@ from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.file_watch import FileWatch
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.requests.client_quotas import ClientQuotas
 from raftkafka.broker.responses.pending import Outcome
 from raftkafka.broker.schedules.table import Schedules
 from raftkafka.broker.shares.shares import Shares
@@ -72,6 +73,9 @@ class Services:
     transactions: TransactionCoordinator
     verifier: Verifier
     producer_ids: ProducerIds
+    quotas: ClientQuotas
+    permits: Any
+    """An `authorization.permits.Permits`, or None on a node without an authorizer."""
     throttles: ReplicaThrottles
     broker_epoch: Callable[[], BrokerEpoch]
     has_lease: Callable[[], bool]

@@ -51,6 +51,9 @@ class TracedDispatch:
         self._tracer = tracer
         self._topic_name = topic_name
 
+    def wants(self, context: RequestContext, api: type[Request]) -> bool:
+        return True
+
     def __call__(self, context: RequestContext, request: Request) -> Outcome:
         kind = type(request)
         tracer = self._tracer

@@ -14,17 +14,14 @@ from typing import Final
 from raftkafka.broker.partitions.either_tier import read_cold
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.produce.commits import PendingProduce, PendingProduces
-from raftkafka.broker.responses.pending import Pending
+from raftkafka.broker.produce.commits import UNKNOWN_OUTCOME, PendingProduces
 from raftkafka.broker.turns import in_slices
-from raftkafka.model.api.produce import ProducePartitionResponse
 from raftkafka.model.api.schedules import DeliverScheduled, DeliverScheduledResponse
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, LeaderEpoch, Offset
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.record.header import BatchHeader, iter_headers, read_header
-from raftkafka.record.produced import check_produced
 from raftkafka.replica.append_rules import check_writer
 from raftkafka.replica.producer_entry import SEQUENCE_MAX, newest_of
 
@@ -67,13 +64,13 @@ class Receiver:
     async def _checked(self, partition: Partition, records: bytes) -> memoryview:
         """The batch as the log stores it. Raises what a producer would get."""
         config = partition.log.config
-        check = partial(check_produced, memoryview(bytearray(records)), config, self._clock.now_ms())
+        check = partial(partition.appender.check.checked, memoryview(bytearray(records)), self._clock.now_ms())
         try:
             is_heavy = read_header(records).compression or (config.repacks_by and len(records) > _ON_LOOP_BYTES)
         except CorruptionError as error:
             raise ApiError(ErrorCode.CORRUPT_MESSAGE, str(error)) from None
-        batch, _ = await asyncio.get_running_loop().run_in_executor(None, check) if is_heavy else check()
-        partition.appender.admit([], len(batch))
+        batch = await asyncio.get_running_loop().run_in_executor(None, check) if is_heavy else check()
+        partition.appender.check_size(len(batch))
         return batch
 
     async def _append_once(self, partition: Partition, epoch: LeaderEpoch, batch: memoryview, since: int) -> None:
@@ -99,14 +96,8 @@ class Receiver:
 
     async def _await_commit(self, partition: Partition) -> None:
         """Wait for the whole log, because an earlier attempt may have appended the batch."""
-        topic_id, index = partition.topic_partition
-        waiting = PendingProduce([ProducePartitionResponse(topic_id=topic_id, partition=index)], self._commits)
-        if partition.high_watermark < partition.log.log_end_offset:
-            waiting.await_commit(partition, 0, partition.log.log_end_offset)
-        answer = waiting.start(COMMIT_TIMEOUT_S)
-        (outcome,) = (await answer if isinstance(answer, Pending) else answer).partitions
-        if outcome.error_code is not ErrorCode.NONE:
-            raise ApiError(outcome.error_code, outcome.error_message or "")
+        if code := await self._commits.commit_of(partition, partition.log.log_end_offset, COMMIT_TIMEOUT_S):
+            raise ApiError(code, UNKNOWN_OUTCOME)
 
 
 def _is_expected(partition: Partition, header: BatchHeader) -> bool:

@@ -20,9 +20,8 @@ from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.either_tier import read_cold
 from raftkafka.broker.partitions.leader_watch import LeaderWatch
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.produce.commits import PendingProduce, PendingProduces
+from raftkafka.broker.produce.commits import UNKNOWN_OUTCOME, PendingProduces
 from raftkafka.broker.produce.shrinking import TOO_LARGE, send_smaller
-from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.image import Image, Topic
@@ -233,11 +232,10 @@ class DeadLetters:
             return ProducePartitionResponse(
                 topic_id=topic.topic_id, partition=index, error_code=error.code, error_message=error.message
             )
-        waiting = PendingProduce([ProducePartitionResponse(topic_id=topic.topic_id, partition=index)], self._commits)
-        if partition.high_watermark < end:
-            waiting.await_commit(partition, 0, end)
-        answer = waiting.start(WRITE_TIMEOUT_S)
-        return (await answer if isinstance(answer, Pending) else answer).partitions[0]
+        code = await self._commits.commit_of(partition, end, WRITE_TIMEOUT_S)
+        return ProducePartitionResponse(
+            topic_id=topic.topic_id, partition=index, error_code=code, error_message=UNKNOWN_OUTCOME if code else None
+        )
 
 
 def keeps_redrive_progress(image: Image, group_id: GroupId, topic_id: TopicId) -> bool:

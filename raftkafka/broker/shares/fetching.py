@@ -15,7 +15,6 @@ from typing import Final
 
 from raftkafka.broker.fetch.memory import Reservation
 from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.broker.shares.acknowledging import FINE, Acknowledging, Verdict, check_right, verdict_of
 from raftkafka.broker.shares.reading import ShareReader, Taken
@@ -30,6 +29,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import FEW_ROWS, sliced, sliced_rows
+from raftkafka.replica.waiters import WAIT_MAX_S
 from raftkafka.share.delivery import TURN_GAP_MS
 from raftkafka.share.timeouts import REQUEST_TIMEOUT_S
 

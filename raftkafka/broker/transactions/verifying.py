@@ -7,7 +7,6 @@ consumers back until it times out.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Sequence
 from typing import Final
 
@@ -48,8 +47,6 @@ class Verifier:
         self._peers = peers
         self._transactions = transactions
         self._timeout_s = timeout_s
-        self.queued: dict[str, asyncio.Future[None]] = {}
-        """By transactional id: completes when the latest request that waits for a verification has been appended."""
 
     def admit_at_once(self, partitions: Sequence[Partition], transactional_id: str, producer: tuple[int, int]) -> bool:
         """As `admit`, if this broker is the coordinator and the transaction has the partitions already. Never pauses.
@@ -59,13 +56,13 @@ class Verifier:
         if len(partitions) > AT_ONCE_MAX:
             return False
         closed = [each for each in partitions if not each.log.producers.is_open(*producer)]
-        if closed and not self.is_confirmed(transactional_id, producer, closed):
+        if closed and not self._is_confirmed(transactional_id, producer, closed):
             return False
         for each in closed:
             each.log.producers.allow(*producer)
         return True
 
-    def is_confirmed(self, transactional_id: str, producer: tuple[int, int], partitions: Sequence[Partition]) -> bool:
+    def _is_confirmed(self, transactional_id: str, producer: tuple[int, int], partitions: Sequence[Partition]) -> bool:
         """Whether this broker is the coordinator, and the open transaction has these partitions. It changes nothing."""
         try:
             shard = self._transactions.shard_of(transactional_id)

@@ -7,12 +7,12 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from raftkafka.broker.access.audit import Refusals
-from raftkafka.broker.requests.plain_requests import PlainRequests
 from raftkafka.broker.responses.pending import Outcome
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.arrivals import Arrivals
+from raftkafka.listeners.clients.driver.node import DrivenNode
+from raftkafka.listeners.clients.driver.round import Round
 from raftkafka.listeners.clients.hold import Gate
-from raftkafka.listeners.clients.plain.round import Round
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.model.api import Request
 from raftkafka.model.context import RequestContext
@@ -64,10 +64,10 @@ class ConnectionContext:
     arrivals: Arrivals | None
     on_closed: Callable[[RequestContext, str], None] | None
     """Called with the reason for which the node closed the connection, or with an empty string."""
-    plain_requests: PlainRequests | None
+    driven: DrivenNode | None
     """None where every request must reach the dispatch."""
     rounds: tuple[Round, ...]
-    """With `plain_requests`: the round of the clients, and that of the nodes."""
+    """With `driven`: the round of the clients, and that of the nodes."""
     gate: Gate | None
     """None where no request waits for the node."""
     sender: Sender | None

@@ -1,39 +1,41 @@
-"""The responses of one connection, in the order of its requests. It does no I/O. Layer 4.
+"""The responses of one connection, in the order of its requests. It does no I/O.
 
 Invariant: a frame becomes sendable only after the frames of all earlier requests.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Any
+from typing import Any, Final
 
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.model.fetch_memory import Reserved
+from raftkafka.model.table import Table
 from raftkafka.ports.sender import FramePart
 from raftkafka.wire.session import Incoming
 
+PARTS_WAITING_MAX: Final = 20_000
+"""A connection stops reading when its unanswered requests have this many partitions and topics. Decoded, they take far
+more memory than on the wire.
+"""
+_PARTS_WAITING_MAX: Final = PARTS_WAITING_MAX
 
-@dataclass(slots=True, eq=False, repr=False)
+
 class Slot:
     """The place of one response. `frame` is None until the response is encoded."""
 
-    incoming: Incoming
-    pending: Pending[Any] | None
-    parts: int
-    reserved: Reserved | None = None
-    frame: Sequence[FramePart] | None = None
-    bytes: int = 0
+    def __init__(self, incoming: Incoming, pending: Pending[Any] | Table | None, parts: int) -> None:
+        self.incoming, self.pending, self.parts = incoming, pending, parts
+        self.reserved: Reserved | None = None
+        self.frame: Sequence[FramePart] | None = None
+        self.bytes = 0
 
 
 class ResponseQueue:
     """The attributes are read-only. They are plain attributes because every request reads them."""
 
-    __slots__ = ("_taken_bytes", "bytes", "parts", "reserved", "sendable", "sendable_bytes", "slots")
-
-    def __init__(self) -> None:
+    def __init__(self, *, in_flight_max: int, unsent_max_bytes: int) -> None:
+        self._in_flight_max = in_flight_max
+        self._unsent_max_bytes = unsent_max_bytes
         self.slots: deque[Slot] = deque()
         """The first response that is not ready, and all responses behind it."""
         self.parts = 0
@@ -46,19 +48,25 @@ class ResponseQueue:
         self.sendable: list[FramePart] = []
         self._taken_bytes = 0
 
+    def is_at_limit(self, backlog_bytes: int) -> bool:
+        """Whether the next request has to wait. `backlog_bytes` have been taken, but not sent."""
+        if self.bytes + backlog_bytes >= self._unsent_max_bytes:
+            return True
+        return len(self.slots) >= max(1, self._in_flight_max) or self.parts >= _PARTS_WAITING_MAX
+
     def add(self, incoming: Incoming, frame: Sequence[FramePart], reserved: Reserved | None = None) -> None:
         """Queue a response that is ready."""
         if self.slots:
             self.fill(self.reserve(incoming, None), frame, reserved)
         else:
-            size = len(frame[0]) if len(frame) == 1 else _size(frame)
+            size = _size(frame)
             self.bytes += size
             self.sendable_bytes += size
             self.sendable += frame
             if reserved is not None:
                 self.reserved.append((self._taken_bytes + self.sendable_bytes, reserved))
 
-    def reserve(self, incoming: Incoming, pending: Pending[Any] | None, parts: int | None = None) -> Slot:
+    def reserve(self, incoming: Incoming, pending: Pending[Any] | Table | None, parts: int | None = None) -> Slot:
         """Keep the next place for a response that `fill` brings later. `parts` replaces those of `incoming`."""
         slot = Slot(incoming, pending, incoming.parts if parts is None else parts)
         self.slots.append(slot)
@@ -86,6 +94,11 @@ class ResponseQueue:
         if self.reserved:  # only they refer to positions in the stream
             self._taken_bytes += size
         return taken
+
+    def take_joined(self) -> Any:
+        """As `take_all`, in one piece of bytes. They must contain no region."""
+        parts: list[Any] = self.take_all()
+        return b"".join(parts)
 
     def take(self, max_bytes: int) -> list[FramePart]:
         """Remove and return the next sendable bytes, at most `max_bytes` of them. They must contain no region."""
@@ -128,4 +141,7 @@ class ResponseQueue:
 
 
 def _size(frame: Sequence[FramePart]) -> int:
-    return sum(map(len, frame))
+    size = 0
+    for part in frame:
+        size += len(part)
+    return size

@@ -7,15 +7,15 @@ from collections.abc import Callable, Container
 from typing import Final
 
 from raftkafka.broker.access.audit import Refusals
-from raftkafka.broker.requests.plain_requests import PlainRequests
 from raftkafka.broker.turns import turns
 from raftkafka.listeners.admission import Admission
 from raftkafka.listeners.budgets import ConnectionBudgets
 from raftkafka.listeners.clients.arrivals import Arrivals
 from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.listeners.clients.context import ConnectionContext, Dispatch
+from raftkafka.listeners.clients.driver.node import DrivenNode
+from raftkafka.listeners.clients.driver.round import Round
 from raftkafka.listeners.clients.hold import Gate
-from raftkafka.listeners.clients.plain.round import Round
 from raftkafka.listeners.complaints import complaint_log
 from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.model.cluster_secret import accepted
@@ -59,7 +59,7 @@ class BrokerServer:
         names_for: Callable[[RequestContext], TopicNames] | None = None,
         arrivals: Arrivals | None = None,
         on_closed: Callable[[RequestContext, str], None] | None = None,
-        plain_requests: PlainRequests | None = None,
+        driven: DrivenNode | None = None,
         gate: Gate | None = None,
         sender: Sender | None = None,
     ) -> None:
@@ -74,8 +74,8 @@ class BrokerServer:
         )
         self._socket = ListeningSocket[ServerConnection](listener=listener, admission=admission, log=_LOG)
         rounds: tuple[Round, ...] = ()
-        if plain_requests is not None:
-            rounds = tuple([Round(plain_requests, probe, busy_poll, each) for each in (turns(), turns().reserved)])
+        if driven is not None:
+            rounds = tuple([Round(driven, probe, busy_poll, each) for each in (turns(), turns().reserved)])
         self._connection_context = ConnectionContext(
             listener=listener.name,
             dispatch=dispatch,
@@ -95,7 +95,7 @@ class BrokerServer:
             refusals=Refusals(),
             names_for=names_for,
             on_closed=on_closed,
-            plain_requests=plain_requests,
+            driven=driven,
             rounds=rounds,
             gate=gate,
             sender=sender,

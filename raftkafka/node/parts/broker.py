@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -12,6 +13,7 @@ from raftkafka.broker.membership.catch_up import CatchUp
 from raftkafka.broker.membership.file_watch import FileWatch
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.requests.client_quotas import ClientQuotas
 from raftkafka.broker.requests.readiness import Readiness
 from raftkafka.broker.requests.services import Services
 from raftkafka.broker.transactions.producer_ids import ProducerIds
@@ -134,6 +136,15 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
         has_started=lambda: readiness.has_started,
         is_migrating=lambda: registration.migration.is_waiting,
         holds_commit=readiness.holds_commit,
+        quotas=ClientQuotas(
+            store=given.store,
+            probe=given.probe,
+            now=given.now,
+            window_num=given.settings.quota_window_num,
+            window_size_s=given.settings.quota_window_size_s,
+            spent_s=time.perf_counter,
+        ),
+        permits=security.permits(given, lambda: replication.reconciler.is_current),
         confirm_metadata=catch_up.confirm,
         probe=given.probe,
         clock=given.clock,

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from raftkafka.broker.requests.plain_requests import PlainWatcher
 from raftkafka.broker.requests.services import Services
 from raftkafka.listeners.clients.context import Dispatch
+from raftkafka.listeners.clients.driver.node import Observer
 from raftkafka.model.context import RequestContext
 
 
-class Interceptor(PlainWatcher, Protocol):
+class Interceptor(Observer, Protocol):
     def wrap(self, dispatch: Dispatch, services: Services) -> Dispatch:
         """Return the dispatch that the listeners call in place of `dispatch`."""
         ...

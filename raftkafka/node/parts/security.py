@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from raftkafka.broker.access.logins import ClientLogins
     from raftkafka.broker.access.passwords import Freshness, Passwords
     from raftkafka.broker.authorization.authorizer import Authorizer
+    from raftkafka.broker.authorization.permits import Permits
     from raftkafka.broker.requests.services import Services
 
 CONTROLLER: Final = "CONTROLLER"
@@ -37,6 +38,17 @@ class Security:
     authorizer: Authorizer | None
     passwords: Callable[[Mapping[str, str]], Passwords]
     """Makes the password check of another port, from the users of the settings file that it accepts."""
+
+    def permits(self, given: Given, is_current: Callable[[], bool]) -> Permits | None:
+        if self.authorizer is None:
+            return None
+        # Imported only when authorization is enabled.
+        from raftkafka.broker.authorization.authorizer import Latched
+        from raftkafka.broker.authorization.permits import Permits
+
+        return Permits(
+            authorizer=self.authorizer, store=given.store, settings=given.settings, is_current=Latched(is_current)
+        )
 
 
 def build_security(given: Given, *, services: Callable[[], Services]) -> Security:

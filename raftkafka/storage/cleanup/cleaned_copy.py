@@ -36,7 +36,7 @@ class CleanedCopy:
     def add(self, batch: Bytes) -> None:
         found = shape_at(batch, 0)
         assert found is not None
-        self.segment.note(found, self.segment.size)
+        self.segment.note_stored(found, self.segment.size)
         if len(batch) >= WRITE_BYTES:
             self._flush()
             self._log.append((batch,))

@@ -17,6 +17,7 @@ from crc32c import crc32c
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.slices import pause, sliced
 from raftkafka.ports.disk import Disk
+from raftkafka.record.batch_cursor import BATCH_BYTES_MAX
 from raftkafka.record.compression import UNFOLDED_BYTES_MAX, lazy_buffer
 from raftkafka.record.header import (
     COMPRESSION_MASK,
@@ -35,7 +36,6 @@ from raftkafka.record.header import (
 from raftkafka.record.packed import unfold_into
 from raftkafka.record.rewrite import section_of
 from raftkafka.record.sifting import Plain
-from raftkafka.storage.batches import BATCH_BYTES_MAX
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
 

@@ -136,7 +136,7 @@ class LogCleanup:
             return False
         self._state.log_start_offset = offset
         # A row of a fetch repeats its last entry, with the log start, until it is notified.
-        for watcher in self._state.consumers:
+        for watcher in self._state.waiting_fetches.consumers:
             watcher.news(urgent=False)
         self._epoch_file.truncate_from_start(offset)
         return True

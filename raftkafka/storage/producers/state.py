@@ -17,7 +17,7 @@ one row with last offset -1.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from struct import Struct, error
@@ -167,20 +167,15 @@ class ProducerState:
         self._syncing: dict[int, File] = {}
         """Files are open only during a sync, because many segments may roll between two syncs."""
 
-    def note(self, records: Buffer, note_ordinary: Callable[[ProducerTable, Buffer], int]) -> None:
-        """Apply appended batches. `note_ordinary` applies the leading ones that it can, and returns the bytes left."""
-        table, rest = self.table, memoryview(records)
-        while left := note_ordinary(table, rest):
-            rest = rest[-left:]
-            batch = shape_at(rest, 0)
-            assert batch is not None
-            if batch.producer_id >= 0 and (aborted := note_batch(table, batch, rest)) is not None:
-                self.aborted.add(aborted)
-            table.end = batch.last_offset + 1
-            rest = rest[batch.size :]
+    def note_control(self, content: Buffer) -> None:
+        """Apply an appended control batch that has a producer id."""
+        batch = shape_at(content, 0)
+        assert batch is not None
+        if (aborted := note_batch(self.table, batch, content)) is not None:
+            self.aborted.add(aborted)
 
     def note_marker(self, marker: Marker, producer: tuple[int, int], offset: int, timestamp_ms: int) -> None:
-        """As `note`, for a marker that this node has just encoded."""
+        """As `note_control`, for a marker that this node has just encoded."""
         if producer[0] >= 0:
             aborted = self.table.note_marker(
                 *producer, offset, timestamp_ms, commits=marker.commits, coordinator_epoch=marker.coordinator_epoch

@@ -158,7 +158,7 @@ def _note_headers(rebuilt: Segment, chunk: bytes, size: int) -> bool:
         # The checksum does not cover the offset, and the index cannot hold a damaged one.
         if rebuilt.size + batch.size > size or not 0 <= batch.last_offset - rebuilt.base_offset <= RELATIVE_MAX:
             break
-        rebuilt.note(batch, rebuilt.size)
+        rebuilt.note_stored(batch, rebuilt.size)
     return rebuilt.size > position
 
 
@@ -174,7 +174,7 @@ def cut(segment: Segment, position: int, next_offset: int) -> None:
     """Truncate `segment` at `position`, where `next_offset` begins. Update its indexes and largest timestamp."""
     segment.truncate(position, next_offset)
     for _, batch in headers_from(segment, search_from(segment, next_offset - 1)):
-        segment.note_timestamp(batch)
+        segment.note_timestamp(batch.size, batch.last_offset, batch.max_timestamp)
 
 
 def locate(segment: Segment, offset: int) -> tuple[int, int] | None:

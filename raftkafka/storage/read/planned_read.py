@@ -13,9 +13,9 @@ from typing import Any, Final
 from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.model.ids import Offset
 from raftkafka.ports.disk import Disk, RunRead
+from raftkafka.record.batch_cursor import BATCH_BYTES_MAX
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.replica.aborted import AbortedTransactions
-from raftkafka.storage.batches import BATCH_BYTES_MAX
 from raftkafka.storage.read.runs import DAMAGED
 from raftkafka.storage.segment.segment import Segment
 

@@ -1,4 +1,4 @@
-"""Reads the newest batches of a log from the page cache, for plain fetches. `compiled/append/_tail.h` is the twin.
+"""Reads the newest batches of a log from the page cache, for plain fetches.
 
 Layer 2. It uses only the append state and keeps nothing, so a truncation or a roll has nothing to invalidate.
 Invariant (I15): every batch that it returns is verified in this very call. It never reports damage: in any doubt it
@@ -8,46 +8,24 @@ returns None, and the general read decides.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable
-from functools import partial
-from operator import attrgetter
 from struct import Struct
 from typing import Final
 
-from raftkafka.compiled import COMPILED
-from raftkafka.ports.disk import Bytes, File
-from raftkafka.replica.append_state import IS_COMPILED, AppendState, SegmentEnd
+from raftkafka.ports.disk import Bytes
+from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.batches import walk
 from raftkafka.storage.read.runs import run_in
+from raftkafka.storage.segment.segment_end import SegmentEnd
 
 SKIPPED_MAX_BYTES: Final = 72 << 10
 """How much a read may take in besides its records. It begins at an indexed batch, which is usually an earlier one."""
-
-ReadTail = Callable[[AppendState, int, int, int], bytes | None]
 
 _ENTRY: Final = Struct(">II")
 _RULES: Final = Struct("=4q").pack
 _INT32_MAX: Final = 2**31 - 1
 
 
-def _read_cached(file: File, position: int, size: int) -> Bytes | None:
-    return file.read_cached(position, size)
-
-
-FILE_HOOKS: Final = attrgetter("descriptor"), _read_cached
-"""How the compiled code reads a file."""
-
-if IS_COMPILED:
-    from raftkafka.compiled.append import _append
-
-    read_tail = partial(_append.read_tail, *FILE_HOOKS)
-
-
-def tail_reader() -> ReadTail:
-    return read_tail if IS_COMPILED and COMPILED.get() else read_tail_in_python
-
-
-def read_tail_in_python(state: AppendState, offset: int, end: int, max_bytes: int, /) -> bytes | None:
+def read_tail(state: Appender, offset: int, end: int, max_bytes: int, /) -> bytes | None:
     """All batches from the one with `offset` up to `end`.
 
     None unless they are cached, fit into `max_bytes`, and are in the active segment and its latest epoch. They must also
@@ -78,7 +56,7 @@ def read_tail_in_python(state: AppendState, offset: int, end: int, max_bytes: in
     return bytes(records[:size]) if size and next_offset == end and not empty else None
 
 
-def backlog_bytes(state: AppendState, offset: int, end: int) -> int:
+def backlog_bytes(state: Appender, offset: int, end: int) -> int:
     """At most what the general way counts toward `min_bytes` for the batches from `offset` up to `end`. It reads no file."""
     segment = state.segment
     if end <= segment.base_offset:

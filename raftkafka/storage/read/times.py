@@ -17,7 +17,7 @@ from typing import Final
 from raftkafka.model.errors import ApiError, CorruptionError
 from raftkafka.record.header import DELETE_HORIZON, HEADER_BYTES, LOG_APPEND_TIME, read_header
 from raftkafka.record.rewrite import section_of
-from raftkafka.record.scanning import MALFORMED, TIME_MAX, TIME_MIN, scan
+from raftkafka.record.scanning import MALFORMED, TIME_MAX, TIME_MIN, Scan
 from raftkafka.storage.batches import walk
 from raftkafka.storage.read import lookup
 from raftkafka.storage.read.lookup import Found
@@ -113,9 +113,9 @@ def _is_wrong(batch: memoryview) -> bool:
         return header.max_timestamp == -1 and header.base_timestamp >= 0
     except CorruptionError:
         return False
-    counts = header.records_count, header.last_offset_delta
-    flaw, largest_ms, _, _ = scan(section, *counts, header.base_timestamp, TIME_MIN, TIME_MAX, False)
-    return flaw != MALFORMED and largest_ms != header.max_timestamp
+    found = Scan(section)
+    found.expect(header.records_count, header.last_offset_delta, header.base_timestamp, TIME_MIN, TIME_MAX, False)
+    return found.run() != MALFORMED and found.largest_ms != header.max_timestamp
 
 
 def _first_begun_since(segment: Segment, timestamp_ms: int, start: int, end: int) -> int:

@@ -100,7 +100,7 @@ def _take(
         assert batch is not None
         if sparse:
             walk.gap = range(walk.next_offset, batch.last_offset + 1 if batch.base_offset > walk.next_offset else 0)
-        segment.note(batch, position + within)
+        segment.note_stored(batch, position + within)
         if walk.producers is not None:
             aborted = note_batch(walk.producers, batch, chunk)
             if aborted is not None:

@@ -64,7 +64,7 @@ def stored_in(disk: Disk, path: str) -> Stored:
 
 
 class Entries:
-    """Pairs of numbers: those that were stored, then those that were added. `_accounting.h` adds them too."""
+    """Pairs of numbers: those that were stored, then those that were added."""
 
     __slots__ = ("_format", "_stored", "_stored_count", "_stored_last", "added")
 

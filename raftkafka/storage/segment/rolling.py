@@ -5,7 +5,7 @@ from __future__ import annotations
 from crc32c import crc32c
 
 from raftkafka.settings.values import INT64_MAX
-from raftkafka.storage.append.appending import Appended
+from raftkafka.storage.append.appended import Appended
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.read import lookup
 from raftkafka.storage.segment.index import RELATIVE_MAX
@@ -25,14 +25,6 @@ def is_due(active: Segment, config: LogConfig, batches: Appended, now_ms: int) -
 def is_overdue(active: Segment, config: LogConfig) -> bool:
     """Whether `active` would have rolled by time if its batches had been appended one by one."""
     return bool(active.size) and 0 <= lookup.first_timestamp(active) < active.max_timestamp - config.roll_ms
-
-
-def has_room(active: Segment, batches: Appended) -> bool:
-    return (
-        active.size + batches.bytes <= active.room_size
-        and batches.max_timestamp <= active.room_timestamp
-        and batches.last_offset <= active.room_offset
-    )
 
 
 def set_room(active: Segment, config: LogConfig, reserved_bytes: int) -> None:

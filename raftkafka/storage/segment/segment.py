@@ -15,11 +15,11 @@ from raftkafka.model.errors import CorruptionError, FileError, StorageError, Unr
 from raftkafka.model.ids import NO_TIMESTAMP
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.header import HEADER_BYTES
-from raftkafka.replica.append_state import SegmentEnd
 from raftkafka.settings.values import INT64_MAX
 from raftkafka.storage.batches import StoredBatch, shape_at
 from raftkafka.storage.segment.index import OFFSET_ENTRY_BYTES, TIME_ENTRY_BYTES, OffsetIndex, TimeIndex
 from raftkafka.storage.segment.index_entries import stored_in
+from raftkafka.storage.segment.segment_end import SegmentEnd
 
 NAME_DIGITS: Final = 20
 LOG_SUFFIX: Final = ".log"
@@ -62,41 +62,27 @@ class Segment(SegmentEnd):
         "cut_is_synced",
         "cut_is_syncing",
         "first_timestamp",
-        "index",
         "is_new",
         "rebuilding",
         "syncing_size",
-        "time_index",
     )
 
     def __init__(self, disk: Disk, directory: str, base_offset: int, *, index_interval_bytes: int, size: int) -> None:
+        super().__init__(base_offset, size, index_interval_bytes)
         self._disk = disk
         self._stem = f"{directory}/{base_offset:0{NAME_DIGITS}d}"
-        self.index_interval_bytes = index_interval_bytes
-        self.until_index_bytes = index_interval_bytes
-        self.base_offset = base_offset
-        self.next_offset = base_offset
-        self.size = size
-        self.flushed_size = size
         self.syncing_size = size
         self.cut_is_synced = True
         self.cut_is_syncing = False
         self.is_new = False
         """True until a sync has made the file's name durable."""
-        self.takes_journal = False
-        self.journaled_size = self.journal_sequence = 0
         self._index_files: list[File] = []
         self._reserved = PREALLOCATE_FROM_BYTES
-        self.file: File | None = None
-        self.set_indexes(None, None)
         self.rebuilding: Segment | None = None
         """The copy on which new indexes are being built. Every reader that needs them continues the same one."""
-        self.max_timestamp = NO_TIMESTAMP
-        self.max_timestamp_offset = base_offset
         self.first_timestamp: int | None = None
         """The largest timestamp in the first batch, or -1 if it has none. None until `lookup.first_timestamp` reads it."""
         self.created_ms: int = NO_TIMESTAMP
-        self.last_append_ms = NO_TIMESTAMP
 
     @classmethod
     def create(cls, disk: Disk, directory: str, base_offset: int, *, index_interval_bytes: int) -> Segment:
@@ -169,47 +155,13 @@ class Segment(SegmentEnd):
         except StorageError:
             return 0  # the write reports it
 
-    def note(self, batch: StoredBatch, position: int) -> None:
-        """Account for the batch at `position`, the current end, during an append or an index rebuild."""
-        if batch.max_timestamp > self.max_timestamp:
-            self.note_timestamp(batch)
-        if self.until_index_bytes <= 0:
-            assert self.index is not None
-            self.index.add(batch.last_offset - self.base_offset, position)
-            self._index_timestamp()
-            self.until_index_bytes = self.index_interval_bytes
-        self.until_index_bytes -= batch.size
-        self.size = position + batch.size
-        self.next_offset = batch.last_offset + 1
-
-    def _index_timestamp(self) -> None:
-        if self.max_timestamp > self.indexed_timestamp and self.time_index is not None:
-            self.indexed_timestamp = self.max_timestamp
-            self.time_index.add(self.max_timestamp, self.max_timestamp_offset - self.base_offset)
-
-    def set_indexes(self, index: OffsetIndex | None, time_index: TimeIndex | None) -> None:
-        """It also ends the room, which depends on the size of the indexes."""
-        self.index, self.time_index = index, time_index
-        self.offset_entries = None if index is None else index.added
-        self.time_entries = None if time_index is None else time_index.added
-        last = None if time_index is None else time_index.last
-        self.indexed_timestamp = NO_TIMESTAMP - 1 if last is None else last[0]
-        self.end_room()
-
-    def end_room(self) -> None:
-        """The next append must pass `Segments.write`."""
-        self.room_size, self.write = 0, None
+    def note_stored(self, batch: StoredBatch, position: int) -> None:
+        self.note(position, batch.size, batch.last_offset, batch.max_timestamp)
 
     def note_first(self, header: Bytes) -> None:
         """Read the timestamp of the first batch from the first `HEADER_BYTES` of the file."""
         batch = shape_at(header, 0) if len(header) == HEADER_BYTES else None
         self.first_timestamp = NO_TIMESTAMP if batch is None else batch.max_timestamp
-
-    def note_timestamp(self, batch: StoredBatch) -> None:
-        # A batch emptied by compaction keeps its timestamp for the producer state, but has no record to find.
-        if batch.max_timestamp > self.max_timestamp and batch.size > HEADER_BYTES:
-            self.max_timestamp = batch.max_timestamp
-            self.max_timestamp_offset = batch.last_offset
 
     def reset_indexes(self) -> None:
         """Empty indexes, ready for a rebuild by `note` from the segment's first byte."""
@@ -239,7 +191,7 @@ class Segment(SegmentEnd):
 
     def _finish_time_index(self) -> None:
         if self.max_timestamp > NO_TIMESTAMP:
-            self._index_timestamp()
+            self.index_timestamp()
 
     def index_is_full(self, size_max_bytes: int) -> bool:
         """Whether either index is full. The time index reserves one entry for closing the segment."""

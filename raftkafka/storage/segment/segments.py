@@ -18,7 +18,7 @@ from raftkafka.model.errors import DiskFullError, FileError, InvariantViolationE
 from raftkafka.ports.disk import Bytes, Disk, File
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.settings.values import INT64_MAX
-from raftkafka.storage.append.appending import Appended
+from raftkafka.storage.append.appended import Appended
 from raftkafka.storage.cleanup import swap
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.journal.ring import Journal
@@ -125,16 +125,12 @@ class Segments:
         self.sparse = True
 
     def write(self, records: Bytes, batches: Appended, now_ms: int) -> None:
-        """Write `records`, the bytes of `batches`, to the active segment, and compute its room. The caller indexes them.
+        """Write `batches`, for which the active segment has no room, and compute the next room. The caller indexes them.
 
         Raises:
             DiskFullError, StorageError: nothing was appended.
         """
         active, config = self.active, self._config
-        if rolling.has_room(active, batches) and not self.has_full_abort_index(active):
-            active.opened().append((records,))
-            active.last_append_ms = now_ms
-            return
         active.end_room()
         if active.size and (rolling.is_due(active, config, batches, now_ms) or self.has_full_abort_index(active)):
             active = self.roll()
@@ -146,9 +142,13 @@ class Segments:
         if not active.size:
             active.created_ms = now_ms
             active.note_first(records[:HEADER_BYTES])
-        active.last_append_ms = now_ms
         rolling.set_room(active, config, reserved)
         self._list_active()
+
+    def note_marker(self) -> None:
+        """A marker may have filled the abort index, and the next append must then roll the segment."""
+        if self.has_full_abort_index(self.active):
+            self.active.end_room()
 
     def _list_active(self) -> None:
         """List the active segment as unsynced. Appends within its room do not."""

@@ -75,10 +75,6 @@ class Injection:
             return refusal(api, rule.error)
         return refuse_rows(request, proceed, partial(self._error, rule), partial(refused_row, request))
 
-    def must_see(self, api: type[Request]) -> bool:
-        """Whether `begin` or `finish` may change the next request of this API."""
-        return self._plan.affects(api)
-
     def may_change_response(self, context: RequestContext, request: Request) -> bool:
         """If so, the response goes through `finish`, and otherwise through `note`."""
         if isinstance(request, Fetch):

@@ -1,11 +1,10 @@
-"""Reads the requests that are decoded by hand, without copying records. Layer 2.
+"""Reads the requests that are decoded by hand, without copying records.
 
-Every method raises ProtocolError if the bytes are truncated or malformed.
+Every method raises ProtocolError if the bytes are truncated or malformed. Invariant: bytes are read only below `end`,
+and only after `skip` has checked that.
 """
 
-from __future__ import annotations
-
-from struct import Struct, error
+from struct import Struct
 from typing import Final
 
 from raftkafka.model.encoding.kafka_types import UUID_BYTES, malformed
@@ -15,102 +14,101 @@ from raftkafka.model.slices import sliced_rows
 from raftkafka.model.topics import absent_id
 from raftkafka.wire.kafka.api import TopicNames
 
-_INT8: Final = Struct(">b").unpack_from
-_INT16: Final = Struct(">h").unpack_from
-_INT32: Final = Struct(">i").unpack_from
-_INT64: Final = Struct(">q").unpack_from
+_HEAD_BYTES: Final = 14
+"""The size, the API key, the version, the correlation id, and the length of the client id."""
+_NUMBER: Final = "it ends within a number"
 
 
 class Cursor:
-    """`view` is the body of a request. In flexible versions lengths are varints, and structures end with tagged fields."""
+    """A position in `view`. In flexible versions lengths are varints, and structures end with tagged fields."""
 
-    __slots__ = ("_at", "_elements_left", "_flexible", "_view")
+    def __init__(self, view: memoryview, at: int = 0, flexible: bool = False, elements_max: int = 0) -> None:
+        self.data = self.view = view
+        self.at, self.end = at, len(view)
+        self.flexible, self._elements_left = flexible, elements_max
+        self.api_key = self.version = self.correlation_id = 0
+        self.client_id = ""
 
-    def __init__(self, view: memoryview, at: int, *, flexible: bool, elements_max: int) -> None:
-        self._elements_left = elements_max
-        self._view = view
-        self._at = at
-        self._flexible = flexible
+    def read_head(self, start: int, end: int) -> None:
+        """Read the header of the request between these positions, up to the client id. `begin_body` comes next."""
+        if end - start < _HEAD_BYTES:
+            raise ProtocolError("a Kafka request without a client id")
+        self.at, self.end = start + 4, end
+        self.api_key, self.version, self.correlation_id = self.int16(), self.int16(), self.int32()
+        size = max(0, self.int16())
+        at = self.skip(size, "the client id reaches beyond its end")
+        try:
+            self.client_id = str(self.view[at : at + size], "utf-8")
+        except UnicodeDecodeError:
+            malformed("the client id is not UTF-8")
+
+    def begin_body(self, flexible: bool, elements_max: int) -> None:
+        self.flexible, self._elements_left = flexible, elements_max
+        self.tags()
+
+    def skip(self, size: int, otherwise: str) -> int:
+        """Move past so many bytes, and return their position."""
+        at = self.at
+        if size < 0 or size > self.end - at:
+            malformed(otherwise)
+        self.at = at + size
+        return at
 
     def int8(self) -> int:
-        value: int = self._number(_INT8, 1)
-        return value
+        return self._number(1)
 
     def int16(self) -> int:
-        value: int = self._number(_INT16, 2)
-        return value
+        return self._number(2)
 
     def int32(self) -> int:
-        try:
-            value: int = _INT32(self._view, self._at)[0]
-        except error:
-            malformed("it ends within a number")
-        self._at += 4
-        return value
+        return self._number(4)
 
     def int64(self) -> int:
-        value: int = self._number(_INT64, 8)
-        return value
+        return self._number(8)
 
-    def _number(self, unpack: object, size: int) -> int:
-        try:
-            value: int = unpack(self._view, self._at)[0]  # type: ignore[operator]
-        except error:
-            malformed("it ends within a number")
-        self._at += size
+    def _number(self, size: int) -> int:
+        at = self.skip(size, _NUMBER)
+        value = (self.data[at] ^ 0x80) - 0x80
+        for lower in range(at + 1, at + size):
+            value = value * 256 + self.data[lower]
         return value
 
     def fields(self, shape: Struct) -> tuple[int, ...]:
         """Several numbers in a row."""
-        try:
-            values = shape.unpack_from(self._view, self._at)
-        except error:
-            malformed("it ends within a number")
-        self._at += shape.size
-        return values
+        return shape.unpack_from(self.view, self.skip(shape.size, _NUMBER))
 
     def structures(self, size: int, count: int) -> bytes:
         """The bytes of structures that have `size` each. In flexible versions, the last byte stands for the tagged fields."""
-        at = self._at
-        block = self._view[at : at + count * size].tobytes()
-        if len(block) == count * size and not (self._flexible and block[size - 1 :: size].strip(b"\0")):
-            self._at += count * size
+        at = self.at
+        block = self.view[at : min(self.end, at + count * size)].tobytes()
+        if len(block) == count * size and not (self.flexible and block[size - 1 :: size].strip(b"\0")):
+            self.at += count * size
             return block
         return b"".join([self._tagged(size) for _ in sliced_rows(range(count))])
 
     def _tagged(self, size: int) -> bytes:
         raw = bytes(self.take(size))
-        self._at -= self._flexible
+        self.at -= self.flexible
         self.tags()
         return raw
 
     def varint(self) -> int:
-        value = shift = 0
-        view, at = self._view, self._at
-        if at < len(view) and (byte := view[at]) < 0x80:
-            self._at = at + 1
-            return byte
-        while True:
-            if at >= len(view) or shift > 28:
-                malformed("a varint that does not end")
-            byte = view[at]
-            at += 1
+        value = 0
+        for shift in range(0, 35, 7):
+            byte = self.data[self.skip(1, "a varint that does not end")]
             value |= (byte & 0x7F) << shift
             if byte < 0x80:
-                self._at = at
-                return value
-            shift += 7
+                break
+        else:
+            malformed("a varint that does not end")
+        return value
 
     def take(self, size: int) -> memoryview:
-        at = self._at
-        end = at + size
-        if size < 0 or end > len(self._view):
-            malformed("a length reaches beyond its end")
-        self._at = end
-        return self._view[at:end]
+        at = self.skip(size, "a length reaches beyond its end")
+        return self.view[at : self.at]
 
     def string(self) -> str | None:
-        size = self.varint() - 1 if self._flexible else self.int16()
+        size = self.varint() - 1 if self.flexible else self.int16()
         if size < 0:
             return None
         try:
@@ -120,8 +118,8 @@ class Cursor:
 
     def count(self) -> int:
         """The length of an array; null counts as empty."""
-        count = self.varint() - 1 if self._flexible else self.int32()
-        if count > len(self._view) - self._at:
+        count = self.varint() - 1 if self.flexible else self.int32()
+        if count > self.end - self.at:
             malformed("an array announces more than is there")
         return self._counted(count) if count > 0 else 0
 
@@ -131,30 +129,27 @@ class Cursor:
             raise ProtocolError("too many topics and partitions in one request")
         return count
 
-    def records(self) -> memoryview:
-        size = self.varint() - 1 if self._flexible else self.int32()
-        return self.take(max(0, size))
+    def skip_records(self) -> int:
+        """Move past a field with records, and return their position. Null counts as empty."""
+        size = self.varint() - 1 if self.flexible else self.int32()
+        return self.skip(max(0, size), "a length reaches beyond its end")
 
     def tags(self) -> None:
         """Skip the tagged fields at the end of a structure."""
-        if not self._flexible:
-            return
-        if self._at < len(self._view) and not self._view[self._at]:
-            self._at += 1  # the usual case: no tagged fields
-            return
-        for _ in sliced_rows(range(self._counted(self.varint()))):
-            self.varint()
-            self.take(self.varint())
+        if self.flexible and (count := self.varint()):
+            for _ in sliced_rows(range(self._counted(count))):
+                self.varint()
+                self.take(self.varint())
 
-    def topic(self, names: TopicNames, *, by_id: bool) -> tuple[bytes, TopicId, bool]:
+    def topic(self, names: TopicNames, by_id: bool) -> tuple[bytes, TopicId, bool]:
         """Read a topic. Returns its raw name or id to echo in the response, its id, and whether it exists.
 
         The name of a missing topic gets an `absent_id`, so that the rights to it are checked like those to any other.
         """
         if by_id:
-            raw = TopicId(self.take(UUID_BYTES).tobytes())
+            raw: TopicId = self.take(UUID_BYTES).tobytes()  # type: ignore[assignment]
             return raw, raw, names.topic_name(raw) is not None
-        start = self._at
+        start = self.at
         name = self.string() or ""
-        key, topic_id = bytes(self._view[start : self._at]), names.topic_id(name)
+        key, topic_id = self.view[start : self.at].tobytes(), names.topic_id(name)
         return key, topic_id or absent_id(name), topic_id is not None

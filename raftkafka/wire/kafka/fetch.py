@@ -27,6 +27,7 @@ from raftkafka.model.slices import sliced, sliced_rows, sliced_sparsely
 from raftkafka.model.topics import absent_name
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
+from raftkafka.wire.kafka.endpoints import Addresses, encoded_count, endpoints
 from raftkafka.wire.kafka.fetch_forms import (
     BY_ID,
     FLEXIBLE,
@@ -39,7 +40,6 @@ from raftkafka.wire.kafka.fetch_forms import (
     Form,
     form_of,
 )
-from raftkafka.wire.kafka.produce import Addresses, encoded_count, endpoints
 from raftkafka.wire.native.codec import Buffer
 
 __all__ = ["BY_ID", "FLEXIBLE", "HIGH", "LOW", "encoded_name", "read", "write"]

@@ -7,7 +7,7 @@ from functools import cache
 from struct import Struct
 from typing import Any, Final, Protocol
 
-from raftkafka.wire.kafka.produce import encoded_count
+from raftkafka.wire.kafka.endpoints import encoded_count
 
 LOW: Final = 4
 HIGH: Final = 18

@@ -15,9 +15,9 @@ from raftkafka.model.encoding.shape import UUID_BYTES
 from raftkafka.model.ids import TopicId
 from raftkafka.replica.fetch_session import FINAL_EPOCH, NO_SESSION
 from raftkafka.wire.kafka.api import TopicNames
+from raftkafka.wire.kafka.endpoints import encoded_count
 from raftkafka.wire.kafka.fetch import encoded_name
 from raftkafka.wire.kafka.fetch_forms import HIGH, LOW, RACK_FROM, SESSIONS_FROM, WITHOUT_REPLICA_FROM, Form, form_of
-from raftkafka.wire.kafka.produce import encoded_count
 
 Topic = tuple[Any, bytes, bytes]
 """A topic's id or its name, the same as it is encoded, and the bytes of its rows."""

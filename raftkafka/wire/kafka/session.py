@@ -8,20 +8,19 @@ protocol has no response for those cases.
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
 from struct import Struct
 from typing import Any, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.fetch import Fetch, FetchResponse
-from raftkafka.model.api.produce import ProduceResponse
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse
 from raftkafka.model.api.share_fetch import ShareAcknowledgeResponse, ShareFetchResponse
 from raftkafka.model.encoding.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer, copied
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.features import KAFKA_FEATURES, METADATA_VERSION, SUPPORTED
 from raftkafka.model.ids import NodeId
+from raftkafka.record.batch_cursor import BatchCursor
 from raftkafka.wire.kafka import fetch, produce, share_fetch
 from raftkafka.wire.kafka.api import TopicNames, request_reader, response_writer
 from raftkafka.wire.kafka.apis import (
@@ -37,6 +36,7 @@ from raftkafka.wire.kafka.apis import (
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.incoming import KafkaIncoming
 from raftkafka.wire.kafka.noted_names import NotedNames
+from raftkafka.wire.kafka.output import Output
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.session import ROWS_FACTORS, Incoming, Received
 
@@ -49,9 +49,7 @@ ELEMENTS_MAX: Final = 20_000
 COPY_MAX_BYTES: Final = 256 << 10
 """The most that is copied in one step."""
 
-_FRAME: Final = Struct(">ihhih")  # size, API key, version, correlation id, length of the client id
 _RESPONSE: Final = Struct(">ii")
-_BY_HAND: Final = frozenset({PRODUCE, FETCH})
 _OF_SHARE_SESSIONS: Final = {SHARE_FETCH: share_fetch.read_fetch, SHARE_ACKNOWLEDGE: share_fetch.read_acknowledge}
 _BARE: Final = object()
 _SOFTWARE: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9.-]*[A-Za-z0-9])?")
@@ -67,9 +65,7 @@ class KafkaSession:
         self.rows_max = ELEMENTS_MAX
         self.bare_tokens = False
         """True while SASL messages are exchanged without request and response headers."""
-        self.quiet_entries: Sequence[bytes] = ()
-        """Set just before a Fetch is received, for `fetch.read`."""
-        self._names = names
+        self.names = names
         self._listener = listener
 
     def receive(self, view: memoryview, limit: int = 1_000_000) -> Received:
@@ -101,16 +97,15 @@ class KafkaSession:
         return Received(requests, consumed, needed)
 
     def _request(self, frame: memoryview) -> KafkaIncoming:
-        if len(frame) < _FRAME.size:
-            raise ProtocolError("a Kafka request without a client id")
-        _, key, version, correlation_id, name_bytes = _FRAME.unpack_from(frame)
-        at = _FRAME.size + max(0, name_bytes)
-        if at > len(frame):
-            raise ProtocolError("malformed Kafka message: the client id reaches beyond its end")
-        try:
-            client_id = str(frame[_FRAME.size : at], "utf-8")
-        except UnicodeDecodeError:
-            raise ProtocolError("malformed Kafka message: the client id is not UTF-8") from None
+        cursor = Cursor(frame)
+        cursor.read_head(0, len(frame))
+        key, version, correlation_id, client_id = (
+            cursor.api_key,
+            cursor.version,
+            cursor.correlation_id,
+            cursor.client_id,
+        )
+        at = cursor.at
         known = VERSIONS.get(key)
         if known is None:
             raise ProtocolError(f"a Kafka client asks for API {key}, which is not served")
@@ -122,19 +117,16 @@ class KafkaSession:
             )
         request: Request
         asked: Any = None
-        names, factor = NotedNames(self._names), ROWS_FACTORS.get(key, 1)
-        if key in _BY_HAND:
-            flexible = version >= (produce.FLEXIBLE if key == PRODUCE else fetch.FLEXIBLE)
-            cursor = Cursor(frame, at, flexible=flexible, elements_max=self.rows_max)
-            cursor.tags()
-            if key == PRODUCE:
-                asked, request = produce.read(cursor, version, names)
-            else:
-                quiet, self.quiet_entries = self.quiet_entries, ()
-                asked, request = fetch.read(cursor, version, names, quiet)
+        names, factor = NotedNames(self.names), ROWS_FACTORS.get(key, 1)
+        if key == PRODUCE:
+            asked = produce.read(cursor, BatchCursor(frame), names, self.rows_max)
+            request = asked.request()
+            asked.release()
+        elif key == FETCH:
+            cursor.begin_body(version >= fetch.FLEXIBLE, self.rows_max)
+            asked, request = fetch.read(cursor, version, names, ())
         elif key in _OF_SHARE_SESSIONS:
-            cursor = Cursor(frame, at, flexible=True, elements_max=self.rows_max * factor)
-            cursor.tags()
+            cursor.begin_body(True, self.rows_max * factor)
             request = _OF_SHARE_SESSIONS[key](cursor, version, names)
         else:
             api = APIS[key]
@@ -167,15 +159,12 @@ class KafkaSession:
         given.end_of_structure()  # tagged fields of the header
         return given
 
-    def _address(self, node_id: NodeId) -> tuple[str, int, str | None] | None:
-        return self._names.address(node_id, self._listener)
+    def address(self, node_id: NodeId) -> tuple[str, int, str | None] | None:
+        return self.names.address(node_id, self._listener)
 
     def must_close(self, incoming: Incoming, error: ErrorCode) -> bool:
         """Whether to close the connection, so that a producer with acks=0 refreshes its metadata."""
-        assert isinstance(incoming, KafkaIncoming)
-        if incoming.api_key != PRODUCE:
-            return False
-        return error is not ErrorCode.NONE or any(topic.missing or topic.refused for topic in incoming.asked)
+        return incoming.api_key == PRODUCE and error is not ErrorCode.NONE
 
     def encode_response(self, incoming: Incoming, response: Response | ApiError) -> list[Buffer]:
         """The frame that answers `incoming`; records are not copied."""
@@ -191,21 +180,18 @@ class KafkaSession:
             return _frame(
                 incoming.correlation_id,
                 b"",
-                [_api_versions_response(version, incoming.asked, self._names.feature_level)],
+                [_api_versions_response(version, incoming.asked, self.names.feature_level)],
             )
         if key == PRODUCE:
-            if isinstance(response, ApiError):
-                response = produce.refused(incoming.asked, response.code)
-            assert isinstance(response, ProduceResponse)
-            body = [produce.write(incoming.asked, response, version, self._address)]
-            flexible = version >= produce.FLEXIBLE
-        elif key == FETCH:
+            incoming.asked.adopt(response)
+            return [produce.write(incoming.asked, Output(), self.address)]
+        if key == FETCH:
             if isinstance(response, ApiError):
                 response = FetchResponse(error_code=response.code, partitions=())
             assert isinstance(response, FetchResponse)
             assert isinstance(incoming.request, Fetch)
             body = fetch.write(
-                incoming.asked, incoming.request, response, version, names=self._names, addresses=self._address
+                incoming.asked, incoming.request, response, version, names=self.names, addresses=self.address
             )
             flexible = version >= fetch.FLEXIBLE
         elif key in _OF_SHARE_SESSIONS:
@@ -217,7 +203,7 @@ class KafkaSession:
             told = (
                 api.refusal(incoming.asked, incoming.request, response)
                 if isinstance(response, ApiError)
-                else api.answers(incoming.asked, response, self._names, version)
+                else api.answers(incoming.asked, response, self.names, version)
             )
             out = FlexibleWriter() if flexible else Writer()
             response_writer(api, version)(out, told)
@@ -229,9 +215,9 @@ class KafkaSession:
             kind = ShareFetchResponse if incoming.api_key == SHARE_FETCH else ShareAcknowledgeResponse
             response = kind(error_code=response.code, error_message=response.message)
         if isinstance(response, ShareFetchResponse):
-            return share_fetch.write_fetch(response, self._address)
+            return share_fetch.write_fetch(response, self.address)
         assert isinstance(response, ShareAcknowledgeResponse)
-        return share_fetch.write_acknowledge(response, incoming.version, self._address)
+        return share_fetch.write_acknowledge(response, incoming.version, self.address)
 
 
 def _frame(correlation_id: int, tags: bytes, body: list[Buffer]) -> list[Buffer]:

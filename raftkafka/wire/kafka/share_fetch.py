@@ -26,7 +26,7 @@ from raftkafka.model.ids import GroupId, MemberId, PartitionIndex, TopicId
 from raftkafka.model.slices import sliced_rows, sliced_sparsely
 from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
-from raftkafka.wire.kafka.produce import Addresses, endpoint_array
+from raftkafka.wire.kafka.endpoints import Addresses, endpoint_array
 from raftkafka.wire.native.codec import Buffer
 
 LOW: Final = 1
@@ -95,7 +95,7 @@ def _partitions(given: Cursor, names: TopicNames) -> tuple[SharePartitionRow, ..
             for _ in sliced_sparsely(range(given.count())):
                 first, last = given.fields(_RANGE)
                 # An array of int8 has the form of a byte string. One type too many is enough to be refused.
-                types = bytes(given.records()[: TYPES_MAX + 1])
+                types = bytes(given.view[given.skip_records() : given.at][: TYPES_MAX + 1])
                 batches.append(AcknowledgementBatch(first_offset=first, last_offset=last, acknowledge_types=types))
                 given.tags()
             rows.append(SharePartitionRow(topic_id=topic_id, partition=index, acknowledgements=tuple(batches)))

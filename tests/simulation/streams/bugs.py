@@ -8,16 +8,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, Final, NamedTuple
 
-from raftkafka.broker.coordinators.log import CoordinatorLog
-from raftkafka.broker.fetch.checks import may_read_tail
 from raftkafka.broker.handlers.plain_commit import admit
 from raftkafka.broker.handlers.plain_fetch import SessionFetch
-from raftkafka.broker.partitions.purgatory import FetchWaiters
 from raftkafka.listeners.clients.plain import sessionless
 from raftkafka.listeners.clients.plain.fetch import FetchTaker
 from raftkafka.listeners.clients.plain.frames import PlainFrames
 from raftkafka.listeners.clients.plain.parking import Parking
 from raftkafka.listeners.clients.plain.round import Round, Step
+
+from raftkafka.broker.coordinators.log import CoordinatorLog
+from raftkafka.broker.fetch.checks import may_read_tail
+from raftkafka.replica.waiters import FetchWaiters
 from raftkafka.storage.read.tail import read_tail_in_python
 from tests.simulation.streams.playing import Way
 

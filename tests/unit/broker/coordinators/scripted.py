@@ -8,11 +8,11 @@ from itertools import count
 from types import SimpleNamespace
 
 from raftkafka.broker.coordinators.log import CoordinatorLog
-from raftkafka.broker.partitions.purgatory import CommitQueue
 from raftkafka.group.records import encode_checked
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import PAUSE, unpaused
 from raftkafka.record.iterate import decode_pairs
+from raftkafka.replica.waiters import CommitQueue
 
 
 async def settled():

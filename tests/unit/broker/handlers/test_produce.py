@@ -9,7 +9,6 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.broker.handlers.produce import ProduceHandler
-from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.replication.progress import on_replica_fetch
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.context import RequestContext
@@ -17,6 +16,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.model.slices import FEW_ROWS, PAUSE
 from raftkafka.record.build import encode_values
+from raftkafka.replica.waiters import WAIT_MAX_S
 
 
 @pytest.fixture

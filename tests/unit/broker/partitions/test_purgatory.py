@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftkafka.broker.partitions.purgatory import CommitQueue, FetchWaiters
 from raftkafka.model.errors import ErrorCode
+from raftkafka.replica.waiters import CommitQueue, FetchWaiters
 
 
 @given(st.lists(st.integers(1, 5), max_size=20), st.lists(st.integers(0, 60), max_size=10))

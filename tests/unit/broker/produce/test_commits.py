@@ -2,10 +2,10 @@
 
 import asyncio
 
-from raftkafka.broker.partitions.purgatory import WAIT_MAX_S
 from raftkafka.broker.produce.commits import UNKNOWN_OUTCOME, PendingProduce, PendingProduces
 from raftkafka.model.api.produce import ProducePartitionResponse
 from raftkafka.model.errors import ErrorCode
+from raftkafka.replica.waiters import WAIT_MAX_S
 from tests.unit.broker.partitions.lone_replica import replica
 
 NONE, NOT_LEADER, TIMED_OUT = ErrorCode.NONE, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT

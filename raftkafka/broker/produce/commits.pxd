@@ -1,0 +1,20 @@
+from libc.stdint cimport int64_t
+
+from raftkafka.record.produce_table cimport ProduceTable
+from raftkafka.replica.append_state cimport AppendState
+
+cdef object _NONE
+
+cdef class Commits:
+    cdef object _all, _has_lease
+    cdef int64_t _open
+    cdef list _waits
+
+    cpdef await_commit(self, AppendState state, row, int64_t end)
+    cpdef bint begin_timeout(self, timeout_s) except -1
+    cpdef finish(self)
+
+cdef class RowCommits(Commits):
+    cdef ProduceTable _table
+
+    cpdef finish(self)

@@ -1,1 +1,0 @@
-"""The compiled append, and the Produce frames that reach it."""

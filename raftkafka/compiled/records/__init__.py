@@ -1,1 +1,0 @@
-"""Compiled functions on the bytes of batches."""

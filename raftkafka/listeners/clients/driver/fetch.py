@@ -1,0 +1,5 @@
+"""The dispatch serves this API."""
+
+
+def new_server(driver: object) -> None:
+    return None

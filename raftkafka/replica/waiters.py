@@ -1,0 +1,114 @@
+"""What waits for one partition: writes for their commit, and fetches for records.
+
+Pure. Every wait has a deadline and an owner; a partition that loses its leadership or goes offline completes all its
+waits (I18: the outcome of a produce that was appended is then unknown, and the error code says so).
+"""
+
+from collections.abc import Callable
+from typing import Any, Final, Protocol
+
+from raftkafka.model.errors import ErrorCode
+
+WAIT_MAX_S: Final = 60.0
+"""Caps every request's wait, because the node may not notice that a client is gone."""
+
+OnDone = Callable[[Any, ErrorCode], None]
+_Wait = tuple[int, OnDone, Any]
+"""The arguments of `CommitQueue.add`. A plain tuple, because every batch of a replicated topic needs one."""
+
+_NONE: Final = ErrorCode.NONE
+
+
+class CommitQueue:
+    """The batches of one partition that wait, in offset order: appends come in that order, so completion is a pop."""
+
+    def __init__(self) -> None:
+        self.waits: list[_Wait] = []
+
+    def __len__(self) -> int:
+        return len(self.waits)
+
+    def add(self, last_offset: int, on_done: OnDone, token: object) -> None:
+        """Call `on_done(token, code)` when the high watermark has passed `last_offset`, or the wait has failed."""
+        self.waits.append((last_offset, on_done, token))
+
+    def complete(self, high_watermark: int) -> None:
+        """Answer every batch that lies wholly below the high watermark."""
+        queue = self.waits
+        while queue and queue[0][0] < high_watermark:
+            _, on_done, token = queue.pop(0)
+            on_done(token, _NONE)
+
+    def fail(self, code: ErrorCode) -> None:
+        """Answer every batch with `code`."""
+        queue = self.waits.copy()
+        self.waits.clear()
+        for _, on_done, token in queue:
+            on_done(token, code)
+
+    def discard(self, on_done: OnDone, token: object) -> bool:
+        """Remove a wait that has timed out. False if it has ended already."""
+        for at, wait in enumerate(self.waits):
+            if wait[2] == token and wait[1] == on_done:
+                del self.waits[at]
+                return True
+        return False
+
+
+class Watcher(Protocol):
+    """A subscriber to the changes of one partition."""
+
+    def news(self, *, urgent: bool) -> None:
+        """The partition has a change for the next response. If it is `urgent`, a delayed fetch may have to complete
+        now. Otherwise the watcher may only take note, because the change may be incomplete.
+        """
+
+
+class FetchWaiters:
+    """The watchers of one partition. Followers watch the log end (a new high watermark can wait for their next
+    response); consumers watch the high watermark, and are told of a new log start or head without urgency.
+
+    An urgent notification unsubscribes the watcher, which subscribes again after reading. An abandoned watcher
+    therefore costs one call, not one per append.
+    """
+
+    def __init__(self) -> None:
+        # Dictionaries are ordered, which keeps the simulation deterministic.
+        self.followers: dict[Watcher, None] = {}
+        self.consumers: dict[Watcher, None] = {}
+
+    def __len__(self) -> int:
+        return len(self.followers) + len(self.consumers)
+
+    def join(self, watcher: Watcher, *, follower: bool) -> None:
+        (self.followers if follower else self.consumers)[watcher] = None
+
+    def leave(self, watcher: Watcher) -> None:
+        self.followers.pop(watcher, None)
+        self.consumers.pop(watcher, None)
+
+    def log_end_moved(self) -> None:
+        if self.followers:
+            _notify(self.followers)
+
+    def watermark_moved(self) -> None:
+        if self.consumers:
+            _notify(self.consumers)
+        for watcher in self.followers:
+            watcher.news(urgent=False)
+
+    def details_changed(self) -> None:
+        """Something that consumers are told has changed, but no fetch needs to complete for it."""
+        for watcher in self.consumers:
+            watcher.news(urgent=False)
+
+    def role_changed(self) -> None:
+        self.log_end_moved()
+        _notify(self.consumers)
+
+
+def _notify(watchers: dict[Watcher, None]) -> None:
+    notified = [*watchers]
+    watchers.clear()
+    for watcher in notified:
+        watcher.news(urgent=True)

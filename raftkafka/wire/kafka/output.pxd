@@ -1,0 +1,26 @@
+cimport cython
+from libc.stdint cimport int64_t
+
+from raftkafka.compiled cimport system
+
+cdef int64_t _FIRST_BYTES, _KEPT_MAX_BYTES
+
+@cython.final
+@cython.no_gc
+cdef class Output:
+    cdef unsigned char[::1] _buffer
+    cdef object _view
+    cdef readonly bint flexible
+    cdef readonly int64_t size
+
+    cpdef int begin(self, int64_t correlation_id, bint flexible) except -1
+    cpdef bytes done(self, int64_t more_bytes)
+    cpdef int number(self, int64_t size, int64_t value) except -1
+    cpdef int count(self, int64_t count) except -1
+    cpdef int string(self, str text) except -1
+    cpdef int no_tags(self) except -1
+    cpdef int raw(self, bytes content) except -1
+    cdef int _varint(self, int64_t value) except -1
+    cdef inline int _put(self, int64_t at, int64_t size, int64_t value) except -1
+    cdef inline int64_t _reserve(self, int64_t size) except -1
+    cdef int _allocate(self, int64_t size) except -1

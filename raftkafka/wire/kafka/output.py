@@ -1,0 +1,88 @@
+"""Writes the responses that are encoded by hand. It is the counterpart of `cursor.py`."""
+
+from typing import Final
+
+from raftkafka.compiled import system
+
+_FIRST_BYTES: Final = 4 << 10
+_KEPT_MAX_BYTES: Final = 64 << 10
+
+
+class Output:
+    """A buffer for one frame at a time. `begin` reuses it, so code that may pause needs one of its own."""
+
+    def __init__(self) -> None:
+        self.flexible = False
+        self.size = 0
+        self._allocate(_FIRST_BYTES)
+
+    def begin(self, correlation_id: int, flexible: bool) -> None:
+        """Write the header of a response."""
+        if len(self._buffer) > _KEPT_MAX_BYTES:
+            self._allocate(_FIRST_BYTES)
+        self.flexible, self.size = flexible, 4
+        self.number(4, correlation_id)
+        self.no_tags()
+
+    def done(self, more_bytes: int) -> bytes:
+        """The frame. Its size includes `more_bytes`, which the caller sends from elsewhere."""
+        self._put(0, 4, self.size - 4 + more_bytes)
+        return self._view[: self.size].tobytes()
+
+    def number(self, size: int, value: int) -> None:
+        """A big-endian integer of so many bytes."""
+        self._put(self._reserve(size), size, value)
+
+    def count(self, count: int) -> None:
+        """The length of an array or of records. -1 means null."""
+        if self.flexible:
+            self._varint(count + 1)
+        else:
+            self.number(4, count)
+
+    def string(self, text: str | None) -> None:
+        content = b"" if text is None else text.encode()
+        size = -1 if text is None else len(content)
+        if self.flexible:
+            self._varint(size + 1)
+        else:
+            self.number(2, size)
+        if content:
+            self.raw(content)
+
+    def no_tags(self) -> None:
+        if self.flexible:
+            self.number(1, 0)
+
+    def raw(self, content: bytes) -> None:
+        size = len(content)
+        at = self._reserve(size)
+        if size > 64:
+            system.copy(self._buffer, at, content, 0, size)
+        else:  # sooner than a view of `content` is made
+            for index in range(size):
+                self._buffer[at + index] = content[index]
+
+    def _varint(self, value: int) -> None:
+        while value >= 0x80:
+            self.number(1, value | 0x80)
+            value >>= 7
+        self.number(1, value)
+
+    def _put(self, at: int, size: int, value: int) -> None:
+        for index in range(size):
+            self._buffer[at + index] = value >> 8 * (size - 1 - index) & 0xFF
+
+    def _reserve(self, size: int) -> int:
+        """Returns the position of so many new bytes."""
+        at = self.size
+        self.size += size
+        if self.size > len(self._buffer):
+            written = self._view[:at]
+            self._allocate(2 * self.size)
+            self._view[:at] = written
+        return at
+
+    def _allocate(self, size: int) -> None:
+        self._view = memoryview(bytearray(size))
+        self._buffer = self._view
