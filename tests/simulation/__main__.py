@@ -20,7 +20,6 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("--faults", help="these only, separated by commas")
     parser.add_argument("--without", default="", help="not these faults, separated by commas")
     parser.add_argument("--scenario", choices=SELECTIONS, default=DEFAULT, help=f"others: all but {DEFAULT}")
-    parser.add_argument("--both-appends", action="store_true", help="compare runs with and without the compiled append")
     parser.add_argument("--story", type=Path, help="write the story of --seed to this file")
     parser.add_argument("--report", type=Path, help="write what many seeds gave to this file, as JSON")
     options = parser.parse_args(arguments)
@@ -39,7 +38,6 @@ def _run(scenario: str, options: argparse.Namespace) -> int:
         faults=tuple(options.faults.split(",")) if options.faults else None,
         without=tuple(name for name in options.without.split(",") if name),
         scenario=scenario,
-        both_appends=options.both_appends,
     )
     if options.seed is None:
         return run_many(plan, report_to=own(options.report))

@@ -20,7 +20,6 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
-from tests.simulation.appends import both_ways
 from tests.simulation.pools import forking_pool
 from tests.simulation.run import Outcome
 from tests.simulation.scenarios import DEFAULT, SCENARIOS
@@ -43,7 +42,6 @@ class Plan:
     faults: tuple[str, ...] | None = None
     without: tuple[str, ...] = ()
     scenario: str = DEFAULT
-    both_appends: bool = False
 
 
 @dataclass(kw_only=True)
@@ -108,7 +106,7 @@ def replay_of(plan: Plan, seed: int) -> str:
     for option, names in (("--faults", plan.faults), ("--without", plan.without)):
         if names:
             words += [option, shlex.quote(",".join(names))]
-    return " ".join(words + ["--both-appends"] * plan.both_appends)
+    return " ".join(words)
 
 
 def report(outcome: Outcome, replay: str) -> None:
@@ -125,11 +123,9 @@ def report(outcome: Outcome, replay: str) -> None:
 
 
 def simulate(plan: Plan, seed: int, *, readable: bool = False) -> Outcome:
-    scenario = SCENARIOS[plan.scenario]
-    once = partial(
-        scenario.simulate, seed, readable=readable, faults_s=plan.faults_s, faults=plan.faults, without=plan.without
+    return SCENARIOS[plan.scenario].simulate(
+        seed, readable=readable, faults_s=plan.faults_s, faults=plan.faults, without=plan.without
     )
-    return both_ways(once, has_bursts=scenario.has_bursts) if plan.both_appends else once()
 
 
 def _outcomes(plan: Plan) -> Iterator[Outcome]:

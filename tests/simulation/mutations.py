@@ -19,7 +19,6 @@ from raftkafka.broker.controller.heartbeats import Heartbeats
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.fetch import request as fetch_request
 from raftkafka.broker.groups.classic_groups import ClassicGroups
-from raftkafka.broker.handlers import plain_fetch
 from raftkafka.broker.logs.found_logs import FoundLogs
 from raftkafka.broker.membership.registration import Registration
 from raftkafka.broker.partitions.partition import Partition
@@ -40,7 +39,6 @@ from raftkafka.replica.producers import ProducerTable
 from raftkafka.replica.waiters import FetchWaiters
 from raftkafka.storage import batches
 from raftkafka.storage.recovery import scan
-from tests.simulation.appends import in_python
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.ordinary import GROUP_EVERY, SCENARIO
 from tests.support.simulated.disk import ProcessDisk
@@ -220,18 +218,7 @@ def serve_beyond_the_watermark() -> Bug:
         state.high_watermark = state.log_end_offset
         return True
 
-    def on_the_plain_way(original: Any) -> Any:
-        return lambda state, *row: original(state, *row) and commits_all(state)
-
-    @contextlib.contextmanager
-    def both() -> Iterator[None]:
-        with (
-            _replaced(LeaderState, "hw_serves_consumers", lambda _: lambda self: commits_all(self._state)),
-            _replaced(plain_fetch, "may_read_tail", on_the_plain_way),
-        ):
-            yield
-
-    return both()
+    return _replaced(LeaderState, "hw_serves_consumers", lambda _: lambda self: commits_all(self._state))
 
 
 def truncate_nothing() -> Bug:
@@ -357,7 +344,7 @@ def serve_damaged_bytes() -> Iterator[None]:
     def make(_: Any) -> Any:
         return lambda *_: Anything()
 
-    with in_python(), _replaced(batches, "crc32c", make), _replaced(checksum, "crc32c", make):
+    with _replaced(batches, "crc32c", make), _replaced(checksum, "crc32c", make):
         yield
 
 

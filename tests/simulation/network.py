@@ -20,8 +20,6 @@ WINDOW_BYTES = 256 << 10
 CLIENTS = "clients"
 HIGH_WATER_BYTES = 64 << 10
 SYN_TIMEOUT_S = 60.0
-SHARES_RANDOM = True
-"""If false, each end draws its own delays and splits, so the order of one moment's writes to several does not matter."""
 
 
 class SimTransport(asyncio.Transport):
@@ -32,7 +30,7 @@ class SimTransport(asyncio.Transport):
         self.network = network
         self.number, self.own, self.other = number, own, other
         self.context = context
-        self.random = network.random if SHARES_RANDOM else Random(network.random.getrandbits(64))
+        self.random = network.random
         owner = context.get(OWNER)
         assert owner is not None
         self.owner: Incarnation = owner

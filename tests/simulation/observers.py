@@ -14,6 +14,7 @@ from unittest.mock import patch
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.broker.partitions.roles import Roles
 from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.metadata.command_codec import decode
 from raftkafka.metadata.commands import FenceBroker
@@ -22,7 +23,8 @@ from raftkafka.model.ids import NodeId, TopicIdPartition
 from raftkafka.record.header import crc_ok, iter_headers
 from raftkafka.record.iterate import decode_records
 from raftkafka.replica.leader import LeaderState
-from raftkafka.storage.journal import entries
+from raftkafka.replica.uncommitted import Uncommitted
+from raftkafka.settings.values import INT64_MAX
 from raftkafka.storage.log import Log
 from tests.simulation.history import (
     Applied,
@@ -58,20 +60,24 @@ def replaced_on(hosts: Collection[str], kind: type, name: str, make: Callable[[A
         yield
 
 
-def _observed_steps(steps: Callable[[], Any]) -> tuple[Any, Any]:
-    """Compiled code moves a watermark without `watermark_moved` if that would have nothing to do. Observers need the call."""
-    gather, end_commit = steps()
+class _Moves:
+    """Stands in for a replica's `uncommitted`, which is the first to learn of each move of a leader's high watermark.
 
-    def observed_end(rows: list[Any]) -> list[Partition]:
-        before = [state.high_watermark for _, state in rows]
-        announced = end_commit(rows)
-        moved = [row for row, mark in zip(rows, before, strict=True) if row[1].high_watermark != mark]
-        for partition, state in moved:
-            is_due = state.waits and state.waits[0][0] < state.high_watermark
-            assert partition in announced or not (is_due or state.consumers or state.followers or state.uncommitted)
-        return [partition for partition, _ in moved]
+    Compiled code moves it, so there is no method to wrap.
+    """
 
-    return gather, observed_end
+    def __init__(self, uncommitted: Uncommitted | None, on_move: Callable[[], None]) -> None:
+        self._uncommitted, self._on_move = uncommitted, on_move
+
+    def add(self, end_offset: int, bytes_in: int) -> None:
+        if self._uncommitted is not None:
+            self._uncommitted.add(end_offset, bytes_in)
+
+    def commit(self, high_watermark: int) -> None:
+        if high_watermark != INT64_MAX:  # which ends the backlog
+            self._on_move()
+        if self._uncommitted is not None:
+            self._uncommitted.commit(high_watermark)
 
 
 @contextlib.contextmanager
@@ -81,7 +87,7 @@ def observing(first: World) -> Iterator[None]:
     elsewhere = {node.host: world for world in first.neighbors for node in world.nodes.values()}
     apply, restore, lead = MetadataStore.apply, MetadataStore.restore, Partition.lead
     publish = MetadataStore._publish
-    moved, append = Partition.watermark_moved, Log.append_as_follower
+    reset_backlog, append = Roles._reset_backlog, Log.append_as_follower
     damaged_batches: list[Damaged] = []
 
     def here() -> World:
@@ -106,7 +112,10 @@ def observing(first: World) -> Iterator[None]:
             host, _ = who()
             there = [each for each in leader.replicas if _has(leader, each)]
             _note_move(here(), host, key, leader, tuple(there))
-        moved(self)
+
+    def observed_reset(self: Roles, replica: Any, *, has_followers: bool) -> None:
+        reset_backlog(self, replica, has_followers=has_followers)
+        replica.appender.uncommitted = _Moves(replica.appender.uncommitted, partial(observed_move, replica))
 
     def observed_append(self: Log, records: memoryview | bytes, **others: Any) -> Any:
         history = here().history
@@ -151,17 +160,16 @@ def observing(first: World) -> Iterator[None]:
     MetadataStore.restore = observed_restore  # type: ignore[method-assign]
     MetadataStore._publish = observed_publish  # type: ignore[method-assign]
     Partition.lead = observed_lead  # type: ignore[method-assign]
-    Partition.watermark_moved = observed_move  # type: ignore[method-assign]
+    Roles._reset_backlog = observed_reset  # type: ignore[method-assign]
     Log.append_as_follower = observed_append  # type: ignore[method-assign]
     try:
-        with patch.object(entries, "steps", partial(_observed_steps, entries.steps)):
-            yield
+        yield
     finally:
         MetadataStore.apply = apply  # type: ignore[method-assign]
         MetadataStore.restore = restore  # type: ignore[method-assign]
         MetadataStore._publish = publish  # type: ignore[method-assign]
         Partition.lead = lead  # type: ignore[method-assign]
-        Partition.watermark_moved = moved  # type: ignore[method-assign]
+        Roles._reset_backlog = reset_backlog  # type: ignore[method-assign]
         Log.append_as_follower = append  # type: ignore[method-assign]
 
 

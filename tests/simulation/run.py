@@ -111,8 +111,6 @@ class Scenario:
     salt: int = 0
     invariants: tuple[str, ...] = tuple(catalogue.CHECKERS)
     """Those of logs and metadata that are checked besides the features' own."""
-    has_bursts: bool = False
-    """Its clients send several writes at once on one connection. See `appends.both_ways`."""
 
     def simulate(self, seed: int, **chosen: Any) -> Outcome:
         """Run one seed and check everything. `chosen` are arguments of `Run`."""

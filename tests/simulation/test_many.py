@@ -78,10 +78,10 @@ def test_a_seed_that_never_ends_is_a_failure(monkeypatch):
 
 def test_all_runs_every_scenario_although_one_fails(tmp_path, monkeypatch):
     monkeypatch.setattr(many, "simulate", lambda plan, seed: pretend(plan, 3 if plan.scenario == "groups" else seed))
-    assert main(["--scenario", "all", "--seeds", "1", "--both-appends", "--report", str(tmp_path / "of.json")]) == 1
+    assert main(["--scenario", "all", "--seeds", "1", "--report", str(tmp_path / "of.json")]) == 1
     reports = [json.loads((tmp_path / f"of-{name}.json").read_text()) for name in SCENARIOS]
     assert [each["replay"] for report in reports for each in report["failures"]] == [
-        "python -m tests.simulation --scenario groups --seed 3 --both-appends"
+        "python -m tests.simulation --scenario groups --seed 3"
     ]
 
 

@@ -108,5 +108,4 @@ SCENARIO = Scenario(
     features=(Pipelines, partial(Storm, without=LASTING), MovingPipelines),
     faults_s=8.0,
     salt=0x919E,
-    has_bursts=True,
 )

@@ -16,8 +16,9 @@ from raftkafka.broker.handlers.produce import ProduceHandler
 from raftkafka.broker.partitions.mirror_rules import write_refusal
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.produce.producing import Producing
 from raftkafka.broker.replication.progress import on_replica_fetch
-from raftkafka.compiled import COMPILED
+from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.context import RequestContext
@@ -51,6 +52,32 @@ class Watcher:
         self.heard.add(urgent)
 
 
+class Coordinator:
+    """A verifier that answers with `code`: within the call if it `is_local`, and otherwise once `gate` is set."""
+
+    def __init__(self):
+        self.code, self.is_local, self.gate = ErrorCode.NONE, True, asyncio.Event()
+        self.asked = 0
+
+    def admit_at_once(self, partitions, transactional_id, producer):
+        return self.is_local and not self.code and not self._answer(partitions, producer)
+
+    async def admit(self, partitions, transactional_id, producer, *, adds):
+        if not partitions:
+            return ErrorCode.NONE
+        if not self.is_local:
+            await self.gate.wait()
+        return self._answer(partitions, producer)
+
+    def _answer(self, partitions, producer):
+        self.asked += 1
+        for each in () if self.code else partitions:
+            each.log.producers.allow(*producer)
+        return self.code
+
+    dismiss = staticmethod(Verifier.dismiss)
+
+
 class Node:
     """Node 1 with a handler and partitions on real files. It is their flusher, and syncs only when a test says so."""
 
@@ -59,12 +86,15 @@ class Node:
         self.replicas, self.backlog, self.disk = ReplicaTable(), Backlog(), disk or UnsyncedDisk()
         self.partitions, self.watchers, self.answers, self.to_flush = [], [], [], {}
         self.has_lease, self.cleanups = True, ExitStack()
-        self.handler = ProduceHandler(
-            replicas=self.replicas,
-            store=SimpleNamespace(image=SimpleNamespace(partition=lambda key: PartitionState(**_ALONE))),
-            clock=SimpleNamespace(now_ms=lambda: NOW_MS),
-            has_lease=lambda: self.has_lease,
-        )
+        self.coordinator, self.quotas = Coordinator(), SimpleNamespace(active=False)
+        self.store = SimpleNamespace(image=SimpleNamespace(partition=lambda key: PartitionState(**_ALONE)))
+        self.use()
+
+    def use(self, **changes):
+        """Replace arguments of `Producing`, for the connections that follow."""
+        parts = {"replicas": self.replicas, "store": self.store, "verifier": self.coordinator, "quotas": self.quotas}
+        rules = {"clock": SimpleNamespace(now_ms=lambda: NOW_MS), "has_lease": lambda: self.has_lease, "permits": None}
+        self.handler = ProduceHandler(Producing(**parts | rules | changes))
 
     async def add(self, config):
         logs = Logs()
@@ -112,8 +142,7 @@ _ALONE = {"index": 0, "replicas": (1,), "isr": (1,), "leader": 1}
 
 
 @asynccontextmanager
-async def running(count, policy=FlushPolicy.OS, *, is_compiled=True, **config):
-    COMPILED.set(is_compiled)
+async def running(count, policy=FlushPolicy.OS, **config):
     node = Node(policy)
     # Relative paths are equal in every run, and the jitter of a roll depends on the path.
     with TemporaryDirectory() as directory, chdir(directory):
@@ -209,7 +238,6 @@ def _make_internal(node, partition):
     partition.appender.read_only = write_refusal(partition.topic, partition.mirror)
 
 
-# `Log.reconfigure` would end the room, and C would then decline without looking at its rules.
 REFUSALS = {
     "follows": (lambda node, each: each.follow(next_state(each)), NOT_LEADER),
     "left": (lambda node, each: each.leave(), NOT_LEADER),

@@ -30,6 +30,7 @@ from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
+from raftkafka.broker.produce.producing import Producing
 from raftkafka.broker.replication.fetcher import Fetchers, LeaderFetcher
 from raftkafka.broker.replication.reconciler import Reconciler
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
@@ -309,12 +310,15 @@ class World:
             node_id=NodeId(1), store=self.store, peers=self.peers, transactions=self.transactions, timeout_s=2.0
         )
         self.reconciler = self.make_reconciler()
-        self.produce = ProduceHandler(
-            replicas=self.replicas, store=self.store, clock=self.clock, has_lease=lambda: self.lease
-        )
+        self.produce = self.make_produce()
         self.sessions = FetchSessions(slots=settings.fetch_session_slots, random=Random(2))
         checks = FetchChecks(replicas=self.replicas, store=self.store)
         self.fetch = FetchHandler(checks=checks, sessions=self.sessions, backlog=self.logs.backlog)
+
+    def make_produce(self, **changes: object) -> ProduceHandler:
+        parts = {"replicas": self.replicas, "store": self.store, "clock": self.clock, "verifier": self.verifier}
+        rules = {"has_lease": lambda: self.lease, "permits": None, "quotas": SimpleNamespace(active=False)}
+        return ProduceHandler(Producing(**parts | rules | changes))
 
     def open_log_dirs(self) -> LogDirs:
         if self.live.file is not self.settings:

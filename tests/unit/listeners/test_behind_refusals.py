@@ -11,7 +11,7 @@ from raftkafka.model import refused_batches
 from raftkafka.model.errors import ErrorCode
 from raftkafka.record.build import encode_values
 from tests.support.partitions.leading_node import files_up_to, lead, next_state, row, running
-from tests.support.partitions.plain_frames import Client, Orders, frame
+from tests.support.partitions.produce_frames import Client, Orders, frame
 from tests.support.partitions.random_batches import NOW_MS
 
 E = ErrorCode

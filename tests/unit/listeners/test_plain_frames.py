@@ -11,10 +11,10 @@ import pytest
 import uvloop
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from raftkafka.listeners.clients.plain import produce as plain_produce
 
 from raftkafka.broker.transactions.verifying import AT_ONCE_MAX
 from raftkafka.broker.turns import OF_LOOPS, Turns
-from raftkafka.listeners.clients.plain import produce as plain_produce
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclOperation
 from raftkafka.record.build import encode_values
@@ -23,7 +23,7 @@ from raftkafka.record.markers import Marker
 from raftkafka.settings.values import FlushPolicy
 from tests.support.example_counts import examples
 from tests.support.partitions.leading_node import REFUSALS, TOPIC_ID, change, files_up_to, lead, row, running
-from tests.support.partitions.plain_frames import Client, frame, in_transaction, plain
+from tests.support.partitions.produce_frames import Client, frame, in_transaction, plain
 from tests.support.partitions.random_batches import CONFIGS, NOW_MS, compressed, damage, random_batch
 
 pytestmark = pytest.mark.skipif(not plain_produce.is_available(), reason="no compiler was there")

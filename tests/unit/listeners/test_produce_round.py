@@ -4,13 +4,13 @@ import asyncio
 from types import SimpleNamespace
 
 import pytest
-
-from raftkafka.broker.turns import OF_LOOPS, TURN_S, Turns
 from raftkafka.listeners.clients.plain import produce as plain_produce
 from raftkafka.listeners.clients.plain.round import REST_MAX_S
+
+from raftkafka.broker.turns import OF_LOOPS, TURN_S, Turns
 from raftkafka.settings.values import FlushPolicy
 from tests.support.partitions.leading_node import REFUSALS, running
-from tests.support.partitions.plain_frames import Client, frame, plain
+from tests.support.partitions.produce_frames import Client, frame, plain
 
 pytestmark = pytest.mark.skipif(not plain_produce.is_available(), reason="the shortcut is not compiled")
 

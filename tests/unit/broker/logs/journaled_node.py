@@ -12,7 +12,6 @@ import pytest
 
 from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.compiled import COMPILED
 from raftkafka.metadata.image import PartitionState, Topic
 from raftkafka.model.errors import DiskFullError
 from raftkafka.model.features import LOG_STATE
@@ -109,7 +108,6 @@ class Node:
         self.failures = []
 
     def start(self):
-        COMPILED.set(False)  # C leaves out the calls for which no request waits
         self.logs = LogDirsAtLevel(
             live=LiveSettings(self._settings, MetadataStore()),
             disk=self.disk,

@@ -6,7 +6,6 @@ import inspect
 
 import pytest
 
-from raftkafka.broker.transactions.producing import TransactionalProduce
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.api.transactions import AddPartitionsToTxn, EndTxn, MarkedPartition, TxnMarker, WriteTxnMarkers
 from raftkafka.model.context import RequestContext
@@ -20,7 +19,6 @@ class Shop:
 
     def __init__(self, world, orders, name="shop"):
         self.world, self.orders, self.name = world, orders, name
-        self.appends = TransactionalProduce(world.produce, replicas=world.replicas, verifier=world.verifier)
 
     @property
     def shard(self):
@@ -51,7 +49,7 @@ class Shop:
 
     async def send(self, *rows, adds=True):
         request = Produce(acks=1, timeout_ms=1, partitions=rows, transactional_id=self.name, adds_partitions=adds)
-        answer = self.appends(RequestContext(listener="PLAINTEXT", client_address="test"), request)
+        answer = self.world.produce(RequestContext(listener="PLAINTEXT", client_address="test"), request)
         return [each.error_code for each in (await answer if inspect.isawaitable(answer) else answer).partitions]
 
     async def end(self, *, commits=True, version=2):

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import uuid
-from types import SimpleNamespace
 
-from raftkafka.broker.produce.checks import CheckingProduce
 from raftkafka.broker.requests.dispatch import Dispatch
-from raftkafka.broker.requests.plain_requests import PlainRequests
 from raftkafka.broker.turns import turns
 from raftkafka.listeners.clients.connection import ServerConnection
+from raftkafka.listeners.clients.driver.node import DrivenNode
 from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.api.produce import Produce
 from raftkafka.ports.probe import NullProbe
@@ -34,35 +32,27 @@ class Orders(Names):
 class Client(NullProbe):
     """A connection to a node of leading_node.py, without a socket. It is also the transport and the probe."""
 
-    def __init__(self, node, *, takes_frames=True, has_granted=None, **network):
+    def __init__(self, node, *, observers=(), **network):
         self.node, self.written, self.is_closed = node, b"", False
         self.received, self.counted, self.dispatched = 0, [], 0
-        self.has_needed_thread = False
-        self.quotas = SimpleNamespace(active=False)
-        self.confirms = lambda *_: False
-        clock = SimpleNamespace(now_ms=lambda: NOW_MS)
-        self.checking = CheckingProduce(node.handler, replicas=node.replicas, clock=clock)
-        image = SimpleNamespace(topic_ids={"orders": TOPIC_ID}, topics={TOPIC_ID: SimpleNamespace(name="orders")})
-        self.image = image
-        services = SimpleNamespace(
-            store=SimpleNamespace(image=image),
-            replicas=node.replicas,
-            clock=clock,
-            verifier=SimpleNamespace(queued={}, is_confirmed=lambda *asked: self.confirms(*asked)),
+        self.has_started = True
+        driven = DrivenNode(
+            {Produce: node.handler},
+            quotas=node.quotas,
+            now_ms=lambda: NOW_MS,
             has_lease=lambda: node.has_lease,
-            has_started=lambda: True,
+            has_started=lambda: self.has_started,
+            observers=observers,
         )
-        no_quotas = SimpleNamespace(active=False)
-        writes = PlainRequests(services, {}, quotas=self.quotas, has_granted=has_granted) if takes_frames else None
         self.server = BrokerServer(
             listener=Listener(name="PLAINTEXT", host="127.0.0.1", port=0),
-            dispatch=Dispatch({Produce: self.produce}, client_quotas=no_quotas, probe=self, now=lambda: 0.0),
+            dispatch=Dispatch({Produce: self.produce}, client_quotas=node.quotas, probe=self, now=lambda: 0.0),
             settings=NetworkSettings(**network),
             node_id=1,
             cluster_secret=b"secret",
             probe=self,
             names=Orders(),
-            plain_requests=writes,
+            driven=driven,
         )
         self.connection = ServerConnection(self.server._connection_context)
         self.connection.connection_made(self)
@@ -76,12 +66,10 @@ class Client(NullProbe):
 
     def produce(self, context, request):
         self.dispatched += 1
-        outcome = self.checking(context, request)
-        self.has_needed_thread |= context.appending is not None
-        return outcome
+        return self.node.handler(context, request)
 
     async def send(self, *frames):
-        content, self.has_needed_thread = b"".join(frames), False
+        content = b"".join(frames)
         while content and not self.is_closed:
             buffer = self.connection.get_buffer(-1)
             count = min(len(buffer), len(content))
@@ -102,7 +90,7 @@ class Client(NullProbe):
             turns().new
             or any(each.members for each in rounds)
             or connection._job.function is not None
-            or connection._exchange._appending is not None
+            or (connection._exchange._appending is not None and self.node.coordinator.is_local)
         )
 
     def rows(self, version=9):
