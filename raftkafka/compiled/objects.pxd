@@ -60,6 +60,14 @@ cdef inline int64_t put_text(bytearray buffer, int64_t at, text) except -1:
     cdef const char *start = _utf8(text, &size)
     return _put(buffer, at, start, size)
 
+cdef inline int put_little(bytearray buffer, int64_t at, int64_t number) except -1:
+    _check_range(len(buffer), at, 8)
+    cdef char *start = &PyByteArray_AS_STRING(buffer)[at]
+    cdef int index
+    for index in range(8):
+        start[index] = <char>(number >> 8 * index)
+    return 0
+
 cdef inline int move(bytearray buffer, int64_t to, int64_t at, int64_t size) except -1:
     _check_range(len(buffer), at, size)
     _check_range(len(buffer), to, size)

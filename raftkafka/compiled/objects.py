@@ -57,6 +57,11 @@ def put_text(buffer: bytearray, at: int, text: str) -> int:
     return put_bytes(buffer, at, str.encode(text))
 
 
+def put_little(buffer: bytearray, at: int, number: int) -> None:
+    """Write a signed little-endian number of 64 bits."""
+    put_bytes(buffer, at, number.to_bytes(8, "little", signed=True))
+
+
 def move(buffer: bytearray, to: int, at: int, size: int) -> None:
     _check_range(len(buffer), at, size)
     put_bytes(buffer, to, bytes(buffer[at : at + size]))

@@ -1,6 +1,6 @@
 """Who may write to a partition, what follows an append, and where the high watermark belongs. Pure."""
 
-from typing import Any, Final, Protocol
+from typing import Final, Protocol
 
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_EPOCH, LeaderEpoch
@@ -12,11 +12,6 @@ _NO_EPOCH: Final = NO_EPOCH
 
 class Syncing(Protocol):
     """A replica, as the append that needs a sync sees it."""
-
-    @property
-    def flusher(self) -> Any:
-        """Its `request` takes the replica."""
-        ...
 
     def sync_if_due(self) -> bool: ...
 
@@ -64,7 +59,7 @@ def announce(state: AppendState, replica: Syncing, size_bytes: int, records: int
     if state.wants_sync and state.limits_unsynced:
         replica.sync_if_due()
     elif state.counts_flushed or state.wants_sync:
-        replica.flusher.request(replica)
+        state.request_sync(replica)
     if state.uncommitted is not None:
         state.uncommitted.add(state.log_end_offset, state.bytes_in)
     state.waiting_fetches.log_end_moved()

@@ -11,6 +11,8 @@ from itertools import starmap
 from struct import Struct
 from typing import Final, NamedTuple
 
+from raftkafka.compiled import objects
+
 SEQUENCE_MAX: Final = (1 << 31) - 1
 """Sequence numbers wrap to 0 after this value."""
 
@@ -24,8 +26,8 @@ WRITTEN: Final = Struct("<iiqqq")
 _HEAD_BYTES: Final = HEAD.size
 _WRITTEN_BYTES: Final = WRITTEN.size
 _KEPT_BYTES: Final = (BATCHES_REMEMBERED - 1) * WRITTEN.size
-_pack_head: Final = HEAD.pack
-_pack_written: Final = WRITTEN.pack
+_SEQUENCE_MAX: Final = SEQUENCE_MAX
+_TWO_TO_32: Final = 1 << 32
 
 
 class Written(NamedTuple):
@@ -122,16 +124,37 @@ def batches_of(packed: bytes | None, epoch: int) -> bytes:
     return b"" if packed is None or epoch_of(packed) != epoch else packed[_HEAD_BYTES:]
 
 
-def pack_written(base_sequence: int, last_sequence: int, base_offset: int, last_offset: int, time_ms: int) -> bytes:
-    return _pack_written(base_sequence, last_sequence, base_offset, last_offset, time_ms)
+def with_batch(  # noqa: PLR0917 - compiled calls are positional
+    before: bytes | None,
+    epoch: int,
+    coordinator_epoch: int,
+    open_from: int,
+    base_sequence: int,
+    base_offset: int,
+    last_offset: int,
+    timestamp_ms: int,
+) -> bytes:
+    """The entry that follows `before` when this batch is its newest. The fields are those of `HEAD` and `WRITTEN`."""
+    kept_bytes = 0
+    if before is not None and epoch_of(before) == epoch:
+        kept_bytes = min(len(before) - _HEAD_BYTES, _KEPT_BYTES)
+    at = _HEAD_BYTES + kept_bytes
+    entry = objects.unfilled(at + _WRITTEN_BYTES)
+    if before is not None and kept_bytes:
+        objects.put_bytes(entry, _HEAD_BYTES, before[len(before) - kept_bytes :])
+    _put_pair(entry, 0, epoch, coordinator_epoch)
+    objects.put_little(entry, 8, open_from)
+    objects.put_little(entry, 16, -1)
+    _put_pair(entry, at, base_sequence, (base_sequence + (last_offset - base_offset)) & _SEQUENCE_MAX)
+    objects.put_little(entry, at + 8, base_offset)
+    objects.put_little(entry, at + 16, last_offset)
+    objects.put_little(entry, at + 24, timestamp_ms)
+    return bytes(entry)
 
 
-def with_batch(before: bytes | None, epoch: int, coordinator_epoch: int, open_from: int, written: bytes) -> bytes:
-    """The entry that follows `before` when the packed batch `written` is its newest."""
-    head = _pack_head(epoch, coordinator_epoch, open_from, -1)
-    if before is None or epoch_of(before) != epoch:
-        return head + written
-    return head + before[max(_HEAD_BYTES, len(before) - _KEPT_BYTES) :] + written
+def _put_pair(entry: bytearray, at: int, first: int, second: int) -> None:
+    """Two numbers of 32 bits."""
+    objects.put_little(entry, at, second * _TWO_TO_32 + first % _TWO_TO_32)
 
 
 class Entries(Mapping[int, ProducerEntry]):

@@ -1,6 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
+from raftkafka.compiled cimport objects
 from raftkafka.replica cimport producer_entry
 
 cdef int64_t _SEQUENCE_MAX

@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import Iterable
 from typing import Final
 
+from raftkafka.compiled import objects
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.replica import producer_entry
 from raftkafka.replica.producer_entry import Written
@@ -86,15 +87,15 @@ class Sequences:
         transactional: bool = False,
     ) -> None:
         """Apply the log's next batch that has a producer id. The batch has already been validated."""
-        last_sequence = (base_sequence + (last_offset - base_offset)) & _SEQUENCE_MAX
-        written = producer_entry.pack_written(base_sequence, last_sequence, base_offset, last_offset, timestamp_ms)
         before = self.packed.pop(producer_id, None)  # keeps the most recent producers last
         coordinator_epoch = -1 if before is None else producer_entry.coordinator_epoch_of(before)
         open_from = -1 if before is None else producer_entry.open_from_of(before)
         if transactional and open_from < 0:
             open_from = self.undecided[producer_id] = base_offset
             self._first.pop(producer_id, None)
-        self.packed[producer_id] = producer_entry.with_batch(before, epoch, coordinator_epoch, open_from, written)
+        self.packed[producer_id] = producer_entry.with_batch(
+            before, epoch, coordinator_epoch, open_from, base_sequence, base_offset, last_offset, timestamp_ms
+        )
         self._noted(base_offset, last_offset, producer_id, before)
         if before is None and len(self.packed) > self.capacity:
             self._forget_one(base_offset)
@@ -103,7 +104,7 @@ class Sequences:
         if self.until_checkpoint <= 0:
             self._take_checkpoint(producer_id, before)
         self.until_checkpoint -= 1
-        self.undo.append((base_offset, producer_id, before))
+        self.undo.append(objects.untracked((base_offset, producer_id, before)))
         self.end = last_offset + 1
 
     def _take_checkpoint(self, producer_id: int, before: bytes | None) -> None:

@@ -13,46 +13,70 @@ WAIT_MAX_S: Final = 60.0
 """Caps every request's wait, because the node may not notice that a client is gone."""
 
 OnDone = Callable[[Any, ErrorCode], None]
-_Wait = tuple[int, OnDone, Any]
-"""The arguments of `CommitQueue.add`. A plain tuple, because every batch of a replicated topic needs one."""
 
 _NONE: Final = ErrorCode.NONE
+
+
+class _Wait:
+    """The arguments of `CommitQueue.add`, and the next wait. A list of tuples would take three objects for each batch."""
+
+    def begin(self, last_offset: int, on_done: OnDone, token: object) -> None:
+        self.last_offset, self.on_done, self.token = last_offset, on_done, token
+        self.next: _Wait | None = None
 
 
 class CommitQueue:
     """The batches of one partition that wait, in offset order: appends come in that order, so completion is a pop."""
 
     def __init__(self) -> None:
-        self.waits: list[_Wait] = []
+        self._first: _Wait | None = None
+        self._last: _Wait | None = None
+        self._count = 0
 
     def __len__(self) -> int:
-        return len(self.waits)
+        return self._count
 
     def add(self, last_offset: int, on_done: OnDone, token: object) -> None:
         """Call `on_done(token, code)` when the high watermark has passed `last_offset`, or the wait has failed."""
-        self.waits.append((last_offset, on_done, token))
+        wait = _Wait.__new__(_Wait)
+        wait.begin(last_offset, on_done, token)
+        if self._last is None:
+            self._first = wait
+        else:
+            self._last.next = wait
+        self._last = wait
+        self._count += 1
 
     def complete(self, high_watermark: int) -> None:
         """Answer every batch that lies wholly below the high watermark."""
-        queue = self.waits
-        while queue and queue[0][0] < high_watermark:
-            _, on_done, token = queue.pop(0)
-            on_done(token, _NONE)
+        while (wait := self._first) is not None and wait.last_offset < high_watermark:
+            self._unlink(None, wait)
+            wait.on_done(wait.token, _NONE)
 
     def fail(self, code: ErrorCode) -> None:
         """Answer every batch with `code`."""
-        queue = self.waits.copy()
-        self.waits.clear()
-        for _, on_done, token in queue:
-            on_done(token, code)
+        wait, self._first, self._last, self._count = self._first, None, None, 0
+        while wait is not None:
+            wait.on_done(wait.token, code)
+            wait = wait.next
 
     def discard(self, on_done: OnDone, token: object) -> bool:
         """Remove a wait that has timed out. False if it has ended already."""
-        for at, wait in enumerate(self.waits):
-            if wait[2] == token and wait[1] == on_done:
-                del self.waits[at]
-                return True
-        return False
+        before, wait = None, self._first
+        while wait is not None and not (wait.token == token and wait.on_done == on_done):
+            before, wait = wait, wait.next
+        if wait is not None:
+            self._unlink(before, wait)
+        return wait is not None
+
+    def _unlink(self, before: _Wait | None, wait: _Wait) -> None:
+        if before is None:
+            self._first = wait.next
+        else:
+            before.next = wait.next
+        if wait is self._last:
+            self._last = before
+        self._count -= 1
 
 
 class Watcher(Protocol):

@@ -104,6 +104,7 @@ class Partition:
         """Set by the replica table."""
         self.node_id = node_id
         self.flusher = flusher
+        self.appender.request_sync = flusher.request
         self.syncs_always = self.appender.counts_flushed = flush_policy is FlushPolicy.GROUP
         """Whether every append is synced. Otherwise `counts_flushed` is set only while `flush.messages` demands a sync."""
         self.waiting_syncs = CommitQueue()
@@ -119,8 +120,6 @@ class Partition:
             node_id=node_id, now=now, lag_time_max_s=lag_time_max_s, backlog=backlog, has_registry=has_registry
         )
         self._refusal: DiskFullError | None = None
-        self.behind_uncommitted: set[tuple[int, int, int]] = set()
-        """The batches behind those that were not committed when this replica last gave up the lead, as in `next_batches`."""
         self.saved_log_start = log.log_start_offset
         """A log start that survives a crash. `replication.log_starts` raises it while this replica follows."""
         self.follower_starts = FollowerStarts()
@@ -216,7 +215,7 @@ class Partition:
         if self.leader is not None:
             self._refusal = self.space.refusal
             if self.high_watermark < self.appender.log_end_offset:
-                self.behind_uncommitted = self.log.producers.next_batches(self.high_watermark)
+                self.appender.behind_uncommitted = self.log.producers.next_batches(self.high_watermark) or None
             _log.debug("%s: no longer leading, epoch %d", self, state.leader_epoch)
         self._roles.follow(self, state)
         self.waiting_syncs.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -428,7 +427,7 @@ class Partition:
             self.appender.wants_sync = True
             self._apply_flush_limits()
         append_rules.note_local_progress(self.appender)
-        if self.waiting_syncs.waits:
+        if self.waiting_syncs:
             self.waiting_syncs.complete(self.appender.flushed_offset)
 
     def reconfigure(self, config: LogConfig) -> None:

@@ -8,7 +8,6 @@ cdef object _NONE
 cdef class Commits:
     cdef object _all, _has_lease
     cdef int64_t _open
-    cdef list _waits
 
     cpdef await_commit(self, AppendState state, row, int64_t end)
     cpdef bint begin_timeout(self, timeout_s) except -1

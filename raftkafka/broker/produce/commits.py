@@ -14,7 +14,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced_rows
 from raftkafka.record.produce_table import ProduceTable
 from raftkafka.replica.append_state import AppendState
-from raftkafka.replica.waiters import WAIT_MAX_S, CommitQueue
+from raftkafka.replica.waiters import WAIT_MAX_S
 
 UNKNOWN_OUTCOME: Final = "appended, but not known to be committed: the outcome is unknown"
 
@@ -32,7 +32,7 @@ class PendingProduces(Timeouts):
 
     async def commit_of(self, partition: Partition, end: int, timeout_s: float) -> ErrorCode:
         """Wait for the records below `end`, which the broker itself has appended. An error means `UNKNOWN_OUTCOME`."""
-        commit = _OneCommit(self)
+        commit = _OneCommit(self, partition)
         if partition.high_watermark < end:
             commit.await_commit(partition.appender, None, end)
         if commit.begin_timeout(timeout_s):
@@ -46,18 +46,15 @@ class Commits:
     def __init__(self, waiting: PendingProduces) -> None:
         self._all, self._has_lease = waiting, waiting.has_lease
         self._open = 0
-        self._waits: list[tuple[CommitQueue, object]] = []
 
     def await_commit(self, state: AppendState, row: object, end: int) -> None:
         """The row waits for the high watermark to reach `end`. It must still be below it."""
-        self._waits.append((state.waiting_commits, row))
         self._open += 1
         state.waiting_commits.add(end - 1, self, row)
 
     def await_due_sync(self, partition: Partition, row: object, end: int) -> None:
         """The row, which has acks=1, waits if `flush.messages` demands a sync of the records below `end`."""
         if partition.await_due_sync(end, self, row):
-            self._waits.append((partition.waiting_syncs, row))
             self._open += 1
 
     def begin_timeout(self, timeout_s: float) -> bool:
@@ -68,8 +65,8 @@ class Commits:
 
     def expire(self) -> None:
         """Time out the request. The batches stay in the log and may still be committed."""
-        for queue, row in sliced_rows(self._waits):
-            if queue.discard(self, row):
+        for partition, row in sliced_rows(self.rows()):
+            if partition.waiting_commits.discard(self, row) or partition.waiting_syncs.discard(self, row):
                 self(row, ErrorCode.REQUEST_TIMED_OUT)
 
     def __call__(self, row: object, code: ErrorCode) -> None:
@@ -81,6 +78,10 @@ class Commits:
             self.fail(row, ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if not self._open and self._all.deadlines.pop(self, None) is not None:
             self.finish()
+
+    def rows(self) -> list[tuple[Partition, object]]:
+        """All that may wait, with their partitions."""
+        raise NotImplementedError
 
     def fail(self, row: Any, code: ErrorCode) -> None:
         """Replace the success of a row by an error."""
@@ -98,6 +99,9 @@ class RowCommits(Commits):
         Commits.__init__(self, waiting)
         self._table = table
 
+    def rows(self) -> list[tuple[Partition, object]]:
+        return [(row.replica, row) for row in self._table.rows if row.refusal is None]
+
     def fail(self, row: Any, code: ErrorCode) -> None:
         row.fail(code, UNKNOWN_OUTCOME)
 
@@ -106,10 +110,14 @@ class RowCommits(Commits):
 
 
 class _OneCommit(Commits):
-    def __init__(self, waiting: PendingProduces) -> None:
+    def __init__(self, waiting: PendingProduces, partition: Partition) -> None:
         Commits.__init__(self, waiting)
+        self._partition = partition
         self.code = _NONE
         self.done = asyncio.Event()
+
+    def rows(self) -> list[tuple[Partition, object]]:
+        return [(self._partition, None)]
 
     def fail(self, row: Any, code: ErrorCode) -> None:
         self.code = code

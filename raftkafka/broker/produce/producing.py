@@ -151,7 +151,7 @@ class Producing:
             append_rules.check_leader(state, row.leader_epoch)
         else:
             append_rules.check_writer(state, row.leader_epoch, table.acks == _ALL, True)
-            if context.refused_batches.behind or row.replica.behind_uncommitted:
+            if context.refused_batches.behind or state.behind_uncommitted:
                 refusals.check_batch_before(context, row)
         if row.verdict is not None:
             raise refusals.taken_verdict(row)

@@ -65,8 +65,8 @@ def check_batch_before(context: RequestContext, row: ProduceRow) -> None:
         return
     partition = row.replica
     code = context.refused_batches.take(partition.topic, row, start)
-    if start in partition.behind_uncommitted:
-        partition.behind_uncommitted.remove(start)
+    if start in (row.state.behind_uncommitted or ()):
+        row.state.behind_uncommitted.remove(start)
         code = code or ErrorCode.NOT_LEADER_OR_FOLLOWER
     if code is not None and partition.log.producers.lacks_batch_before(*start):
         raise ApiError(code, "the producer's previous batch was refused with this error, and must come first")

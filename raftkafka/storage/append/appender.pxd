@@ -25,6 +25,7 @@ cdef class Appender(AppendState):
     cpdef append_checked(self, BatchCursor batch, int64_t start, int64_t end, int64_t leader_epoch, int64_t now_ms)
     cdef bint _is_one_new_batch(self, BatchCursor batch, int64_t start, int64_t end) except -1
     cdef _write_own(self, BatchCursor batch, int64_t leader_epoch, int64_t now_ms)
+    @cython.locals(is_known=bint)
     cdef _stamp(self, BatchCursor batch, int64_t at, int64_t end, int64_t leader_epoch, int64_t append_time_ms)
     @cython.locals(epoch=int64_t)
     cdef list _check_fetched(self, BatchCursor batch, int64_t end)

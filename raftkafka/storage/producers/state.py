@@ -20,7 +20,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from struct import Struct, error
+from struct import Struct
 from typing import Final, NamedTuple
 
 from crc32c import crc32c
@@ -33,6 +33,7 @@ from raftkafka.record.markers import Marker, read_marker
 from raftkafka.replica.aborted import Aborted, AbortedTransactions
 from raftkafka.replica.producer_entry import HEAD, SEQUENCE_MAX, WRITTEN, with_batch
 from raftkafka.replica.producers import ProducerTable
+from raftkafka.settings.values import INT64_MAX
 from raftkafka.storage.batches import StoredBatch, shape_at
 from raftkafka.storage.producers import abort_index
 from raftkafka.storage.segment.segment import Segment, base_offsets, file_name
@@ -102,11 +103,11 @@ def decode(content: bytes, end: int, *, may_pause: bool = False) -> ProducerTabl
         if offset < 0:
             entries[producer_id] = HEAD.pack(epoch, marked_by, open_from, timestamp)
             continue
-        try:
-            batch = WRITTEN.pack((sequence - delta) & SEQUENCE_MAX, sequence, offset - delta, offset, timestamp)
-        except error:
+        if offset - delta > INT64_MAX:
             return None  # no log has such an offset
-        entries[producer_id] = with_batch(before, epoch, marked_by, open_from, batch)
+        entries[producer_id] = with_batch(
+            before, epoch, marked_by, open_from, (sequence - delta) & SEQUENCE_MAX, offset - delta, offset, timestamp
+        )
     return ProducerTable(end, entries.items())
 
 
