@@ -5,7 +5,6 @@ Each is a mistake that real brokers have made, injected where it would occur in 
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -36,8 +35,10 @@ from raftkafka.model.ids import NO_NODE
 from raftkafka.replica import append_rules, follower
 from raftkafka.replica.leader import LeaderState
 from raftkafka.replica.producers import ProducerTable
+from raftkafka.replica.sequences import Sequences
 from raftkafka.replica.waiters import FetchWaiters
 from raftkafka.storage import batches
+from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.recovery import scan
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.ordinary import GROUP_EVERY, SCENARIO
@@ -89,8 +90,11 @@ def acknowledge_before_the_sync() -> Bug:
 
             return advance
 
+        def hasty(original: Any) -> Any:
+            return lambda state, *given: original(state, *given) or append_rules.note_local_progress(state)
+
         with (
-            _replaced(Partition, "announce", lambda original: lambda self: original(self) or self._local_progress()),
+            _replaced(append_rules, "announce", hasty),
             _replaced(append_rules, "advance_watermark", written),
             _replaced(progress, "on_replica_fetch", fetched),
             _replaced(LeaderFetcher, "_synced", lambda _: _do_not_wait),
@@ -398,7 +402,7 @@ def let_waits_pile_up() -> Bug:
 
 def accept_duplicates() -> Bug:
     """The leader does not check producer sequence numbers."""
-    return _replaced(ProducerTable, "check", lambda _: lambda self, headers: None)
+    return _replaced(Sequences, "check_batch", lambda _: lambda self, *batch: None)
 
 
 def forget_producers_at_fail_over() -> Bug:
@@ -429,24 +433,24 @@ def answer_repetitions_at_once() -> Bug:
 
     @contextlib.contextmanager
     def both() -> Iterator[None]:
-        def noting(original: Any) -> Any:
-            def append(self: Any, *given: Any, **named: Any) -> Any:
-                appended = original(self, *given, **named)
-                self.repeats = appended.bytes == 0
-                return appended
+        repeats: set[Appender] = set()
 
-            return append
+        def noting(original: Any) -> Any:
+            def append_checked(self: Appender, *given: Any) -> Any:
+                duplicate = original(self, *given)
+                (repeats.discard if duplicate is None else repeats.add)(self)
+                return duplicate
+
+            return append_checked
 
         def hasty(original: Any) -> Any:
-            def await_commit(self: Commits, partition: Any, position: int, end: int) -> None:
-                original(self, partition, position, end)
-                if vars(partition).pop("repeats", False):  # compiled code appends the fresh batches
-                    partition.waiting_commits.discard(self, position)
-                    asyncio.get_running_loop().call_soon(self, position, ErrorCode.NONE)
+            def await_commit(self: Commits, state: Appender, row: object, end: int) -> None:
+                if state not in repeats:
+                    original(self, state, row, end)
 
             return await_commit
 
-        with _replaced(Partition, "append", noting), _replaced(Commits, "await_commit", hasty):
+        with _replaced(Appender, "append_checked", noting), _replaced(Commits, "await_commit", hasty):
             yield
 
     return both()

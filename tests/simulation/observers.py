@@ -60,6 +60,13 @@ def replaced_on(hosts: Collection[str], kind: type, name: str, make: Callable[[A
         yield
 
 
+class Watermarks:
+    """A scenario replaces `moved` to see a high watermark's moves before any waiting request does."""
+
+    @staticmethod
+    def moved(partition: Partition) -> None: ...
+
+
 class _Moves:
     """Stands in for a replica's `uncommitted`, which is the first to learn of each move of a leader's high watermark.
 
@@ -106,6 +113,7 @@ def observing(first: World) -> Iterator[None]:
         publish(self, *changes)
 
     def observed_move(self: Partition) -> None:
+        Watermarks.moved(self)
         key = (self.topic_partition.topic_id, self.topic_partition.partition)
         leader = self.leader
         if leader is not None:

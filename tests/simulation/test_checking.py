@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from random import Random
 
-from raftkafka.broker.produce import checks as checking
+from raftkafka.broker.produce import waits
 from raftkafka.client import Admin, Producer
 from tests.simulation.world import World
 
@@ -36,8 +36,8 @@ def history(seed: int) -> list[tuple[int, float]]:
 
 
 def test_one_seed_is_one_history_with_heavy_batches(monkeypatch) -> None:
-    slices, run_slice = [], checking._run_slice
-    monkeypatch.setattr(checking, "_run_slice", lambda *given: slices.append(1) or run_slice(*given))
+    slices, run_slice = [], waits._check_slice
+    monkeypatch.setattr(waits, "_check_slice", lambda *given: slices.append(1) or run_slice(*given))
     first = history(3)
     assert len(slices) > 1
     assert [offset for offset, _ in first] == list(range(len(SIZES)))

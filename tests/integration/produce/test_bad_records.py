@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from raftkafka.broker.handlers.produce import ProduceHandler
+from raftkafka.broker.produce import refusals
 from raftkafka.client import BlockingProducer
 from raftkafka.model import bad_records
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -52,14 +52,14 @@ def test_a_large_batch_has_all_its_bad_records_named_and_spares_other_partitions
 
 
 def test_a_request_keeps_no_more_bad_records_than_its_response_names(link, monkeypatch):
-    kept, refusal = [], ProduceHandler._refusal
+    kept, refusal = [], refusals.refuse
 
-    def noted(handler, context, wanted, partition, error):
+    def noted(context, image, row, error):
         kept.append(len(error.records.indexes))
-        return refusal(handler, context, wanted, partition, error)
+        return refusal(context, image, row, error)
 
     link.create("kept", STRICT, partitions=3)
-    monkeypatch.setattr(ProduceHandler, "_refusal", noted)
+    monkeypatch.setattr(refusals, "refuse", noted)
     monkeypatch.setattr(bad_records, "NAMED_MAX", 25_000)
     rows = produced(link, 9, "kept", *[spelled("k" * 20_000, now_ms(), codec=ZSTD)] * 3)
     assert kept == [len(each.record_errors) for each in rows] == [20_000, 5_000, 2]

@@ -9,12 +9,11 @@ from random import Random
 import pytest
 from crc32c import crc32c
 
-from raftkafka.broker.produce import checks as checking
+from raftkafka.broker.produce import waits
 from raftkafka.client.connection.connection import Connection
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.errors import ErrorCode
-from raftkafka.record import packed
 from raftkafka.record.header import TRANSACTIONAL
 from raftkafka.testing import BlockingCluster
 from tests.support.protocol.odd_batches import GZIP, LZ4, ZSTD, batch, record
@@ -82,14 +81,14 @@ def test_each_partition_of_a_request_gets_its_own_answer_in_every_slice(link):
 
 
 def test_other_connections_are_served_while_a_batch_is_checked(node, link, monkeypatch):
-    began, may_end, run_slice = threading.Event(), threading.Event(), checking._run_slice
+    began, may_end, run_slice = threading.Event(), threading.Event(), waits._check_slice
 
     def held(*arguments):
         began.set()
         may_end.wait(60)
         return run_slice(*arguments)
 
-    monkeypatch.setattr(checking, "_run_slice", held)
+    monkeypatch.setattr(waits, "_check_slice", held)
     link.create("busy", {})
     link.send(produce_frame("busy", of(bytes(1 << 20), ZSTD)) + produce_frame("busy", of(b"behind it")))
     try:
@@ -112,14 +111,12 @@ def test_other_connections_are_served_while_a_batch_is_checked(node, link, monke
         (ZSTD, [200_000, 200_000], True),
     ],
 )
-@pytest.mark.skipif(not packed.IS_COMPILED, reason="the module is not compiled")
 def test_the_allowance_of_the_event_loop_depends_on_the_codec(link, monkeypatch, codec, sizes, in_thread):
-    slices, run_slice, topic = [], checking._run_slice, f"allowance-{codec}-{sum(sizes)}"
-    monkeypatch.setattr(checking, "_run_slice", lambda *given: slices.append(1) or run_slice(*given))
+    slices, run_slice, topic = [], waits._check_slice, f"allowance-{codec}-{sum(sizes)}"
+    monkeypatch.setattr(waits, "_check_slice", lambda *given: slices.append(1) or run_slice(*given))
     link.create(topic, {}, partitions=len(sizes))
-    for offset, some in enumerate([[1] * len(sizes), sizes]):  # the shortcut does not begin a segment
-        link.send(produce_frame(topic, *[of(bytes(size), codec) for size in some]))
-        assert link.produced() == [(0, offset)] * len(sizes)
+    link.send(produce_frame(topic, *[of(bytes(size), codec) for size in sizes]))
+    assert link.produced() == [(0, 0)] * len(sizes)
     assert bool(slices) == in_thread
 
 

@@ -13,7 +13,7 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.record.iterate import Record
 from tests.simulation.backup.copies import records_of
-from tests.simulation.observers import replaced_on
+from tests.simulation.observers import Watermarks, replaced_on
 from tests.simulation.tiers.lines import Batch, batches_in, within
 from tests.simulation.world import World
 from tests.support.simulated.disk import SimFile
@@ -82,7 +82,7 @@ class Truth:
 
         with (
             replaced_on(hosts, SimFile, "append", appending),
-            replaced_on(hosts, Partition, "watermark_moved", lambda it: lambda own: (self._advance(own), it(own))[1]),
+            replaced_on(hosts, Watermarks, "moved", lambda it: lambda own: (self._advance(own), it(own))[1]),
             replaced_on(hosts, Partition, "lead", leading),
         ):
             yield

@@ -21,6 +21,7 @@ from raftkafka.record.iterate import decode_pairs
 from raftkafka.record.markers import read_marker
 from tests.simulation.links.history import Batch, Line, Place
 from tests.simulation.links.sites import FRAIL, Sites
+from tests.simulation.observers import Watermarks
 from tests.support.simulated.disk import SimFile
 from tests.support.simulated.loop import OWNER
 
@@ -39,7 +40,7 @@ class Ledger:
 
     @contextlib.contextmanager
     def copying(self) -> Iterator[None]:
-        append, moved, lead = SimFile.append, Partition.watermark_moved, Partition.lead
+        append, moved, lead = SimFile.append, Watermarks.moved, Partition.lead
 
         def appending(file: SimFile, buffers: Any) -> None:
             append(file, buffers)
@@ -59,7 +60,7 @@ class Ledger:
 
         with (
             patch.object(SimFile, "append", appending),
-            patch.object(Partition, "watermark_moved", moving),
+            patch.object(Watermarks, "moved", moving),
             patch.object(Partition, "lead", leading),
         ):
             yield

@@ -17,7 +17,6 @@ from raftkafka.client.share.consumer import AcknowledgeType
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.api.links import LinkSettings
-from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.schedules import DUE_HEADER, DUE_MAX_MS, schedule_of
 from raftkafka.model.zookeeper.acl import OPEN_ACL
@@ -25,7 +24,6 @@ from raftkafka.model.zookeeper.modes import CreateMode
 from raftkafka.model.zookeeper.ops import Create
 from raftkafka.model.zookeeper.requests import Ping
 from raftkafka.model.zookeeper.sessions import NO_PASSWORD, NO_SESSION, ConnectRequest
-from raftkafka.record.build import encode_records
 from raftkafka.settings.values import FlushPolicy, Listener
 from tests.simulation.run import configure
 from tests.simulation.tiers.store import Bucket, SimStore
@@ -33,8 +31,6 @@ from tests.simulation.world import World
 from tests.simulation.zookeeper import PORT, Connection
 
 TOPIC: Final = "orders"
-_FLAGS_AT: Final = 22
-_TRANSACTIONAL: Final = 0x10
 _TIERED: Final = {"remote.storage.enable": "true", "local.retention.bytes": "1"}
 
 
@@ -183,16 +179,6 @@ async def _transact(stage: Stage) -> None:
         await asyncio.sleep(20)
 
 
-async def _produce_without_acks(stage: Stage) -> None:
-    """Our producer refuses acks=0 in a transaction, but the protocol allows it."""
-    batch = encode_records([(None, b"value", 0, ())], producer_id=7, producer_epoch=0, base_sequence=0)
-    batch[_FLAGS_AT] |= _TRANSACTIONAL
-    (topic,) = await stage.admin.describe_topics([TOPIC])
-    row = ProducePartition(topic_id=topic.topic_id, partition=0, records=memoryview(batch))
-    channel = await stage.channel(1)
-    channel.send(Produce(acks=0, timeout_ms=1_000, partitions=(row,), transactional_id="payer"))
-
-
 def _with_touring_clients(stage: Stage) -> None:
     """Nodes call only the members that fetch from one broker at a time, which our consumer does not."""
     stage.patches.enter_context(patch.object(share_fetch, "tours", return_value=True))
@@ -312,7 +298,6 @@ MANY_TOPICS: Final = Workload(_create_many_topics, nodes=3, set_up=_snapshot_oft
 WIDE_TOPIC: Final = Workload(_create_a_wide_topic, nodes=3)
 UNKNOWN_TOPIC: Final = Workload(_ask_for_an_unknown_topic, nodes=3)
 DAMAGED_REPLICA: Final = Workload(_damage_a_replica, nodes=3)
-NO_ACKS: Final = Workload(_produce_without_acks)
 DIVERGENCE: Final = Workload(_diverge, nodes=3)
 GROUP: Final = Workload(_consume)
 TRANSACTIONS: Final = Workload(_transact)

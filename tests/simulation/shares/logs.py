@@ -26,7 +26,7 @@ from raftkafka.record.iterate import Record, decode_records
 from raftkafka.record.markers import read_marker
 from raftkafka.share import snapshot
 from raftkafka.storage.log import Log
-from tests.simulation.observers import replaced_on
+from tests.simulation.observers import Watermarks, replaced_on
 from tests.simulation.shares.history import Letter, Logged, Stored, Unfinished
 from tests.simulation.shares.queue import LETTERS_TOPIC, PARTITIONS_MAX, SOURCE_HEADER, TOPIC, Queue
 
@@ -52,7 +52,7 @@ class Logs:
 
     @contextlib.contextmanager
     def copying(self) -> Iterator[None]:
-        append, moved = Log.append_as_follower, Partition.watermark_moved
+        append, moved = Log.append_as_follower, Watermarks.moved
 
         def following(log: Log, records: Any, **named: Any) -> Any:
             for position, header in iter_headers(records):
@@ -69,7 +69,7 @@ class Logs:
         hosts = {node.host for node in self._queue.world.nodes.values()}
         with (
             replaced_on(hosts, Log, "append_as_follower", lambda _: following),
-            replaced_on(hosts, Partition, "watermark_moved", lambda _: leading),
+            replaced_on(hosts, Watermarks, "moved", lambda _: leading),
             _storing_changes() if self._queue.world.seed % 3 else contextlib.nullcontext(),
         ):
             yield

@@ -22,7 +22,7 @@ from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.tiers import Head
 from raftkafka.storage.tier import formats, names
-from tests.simulation.observers import replaced_on
+from tests.simulation.observers import Watermarks, replaced_on
 from tests.simulation.tiers.lines import Batch, Line, batches_in, within
 from tests.simulation.tiers.store import Bucket
 from tests.support.simulated.disk import SimFile
@@ -98,7 +98,7 @@ class Watch:
         entries: dict[int, bytes] = {}
         with (
             replaced_on(hosts, SimFile, "append", then(self._appended)),
-            replaced_on(hosts, Partition, "watermark_moved", first(self._advance)),
+            replaced_on(hosts, Watermarks, "moved", first(self._advance)),
             replaced_on(hosts, Partition, "lead", then(lambda partition, _: self._advance(partition))),
             replaced_on(hosts, MetadataStore, "apply", first(lambda _, at, entry: entries.setdefault(at, entry))),
             replaced_on(hosts, MetadataStore, "_publish", first(lambda store, _: self._applied(store, entries))),

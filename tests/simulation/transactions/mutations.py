@@ -20,7 +20,7 @@ from raftkafka.model.api.transactions import WriteTxnMarkers
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.peer import PeerUnavailableError
 from raftkafka.replica.aborted import AbortedTransactions
-from raftkafka.replica.producers import ProducerTable
+from raftkafka.replica.sequences import Sequences
 from raftkafka.transaction import decide
 from raftkafka.transaction.transaction import TransactionState
 from tests.simulation.detection import Bug, Hunts
@@ -84,7 +84,7 @@ def keep_the_epoch_of_the_last_client() -> Bug:
 
 def read_past_open_transactions() -> Bug:
     """Consumers with `read_committed` read up to the high watermark."""
-    return _replaced(ProducerTable, "stable_below", lambda _: lambda self, high_watermark: high_watermark)
+    return _replaced(Sequences, "stable_below", lambda _: lambda self, high_watermark: high_watermark)
 
 
 def forget_aborted_transactions() -> Bug:
@@ -155,7 +155,7 @@ def open_transactions_unasked() -> Bug:
 
         with (
             _replaced(Verifier, "admit", lambda _: admit),
-            _replaced(ProducerTable, "check_transaction", lambda _: lambda self, producer_id, epoch: None),
+            _replaced(Sequences, "check_transaction", lambda _: lambda self, producer_id, epoch: None),
         ):
             yield
 

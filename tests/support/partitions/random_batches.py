@@ -1,4 +1,4 @@
-"""Random batches and log settings, and the state of a log, for comparing the compiled appender with the Python code."""
+"""Random batches and log settings, and the state of a log."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ import pytest
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.client.connection.connection import Connection, ConnectionClosedError
-from raftkafka.listeners.clients.exchange import PARTS_WAITING_MAX
+from raftkafka.listeners.clients.responses import PARTS_WAITING_MAX
 from raftkafka.model.api.cluster import ApiVersions, DescribeCluster, Metadata
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.api.produce import Produce

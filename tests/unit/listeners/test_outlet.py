@@ -12,7 +12,7 @@ from raftkafka.listeners.clients.responses import ResponseQueue
 
 async def test_a_client_that_reads_a_part_of_a_write_has_not_stalled(monkeypatch):
     monkeypatch.setattr(outlet_module, "PROGRESS_EVERY_S", 0)
-    responses, reserved = ResponseQueue(), Mock()
+    responses, reserved = ResponseQueue(in_flight_max=100, unsent_max_bytes=1 << 20), Mock()
     outlet = Outlet(responses, unsent_max_bytes=1 << 26, wake=Mock(), sender=None)
     transport = Mock(spec=asyncio.Transport)
     transport.is_closing.return_value = False

@@ -15,7 +15,7 @@ def sent(queue, max_bytes=100):
 
 
 def test_responses_leave_in_the_order_of_their_requests():
-    queue = ResponseQueue()
+    queue = ResponseQueue(in_flight_max=100, unsent_max_bytes=1 << 20)
     queue.add(request(), [b"a"])
     second, third = queue.reserve(request(parts=5), None), queue.reserve(request(), None)
     queue.add(request(), [b"d", b"d"])
@@ -29,7 +29,7 @@ def test_responses_leave_in_the_order_of_their_requests():
 
 @pytest.mark.parametrize("max_bytes", range(1, 12))
 def test_frames_are_taken_in_pieces_of_a_bounded_size(max_bytes):
-    queue = ResponseQueue()
+    queue = ResponseQueue(in_flight_max=100, unsent_max_bytes=1 << 20)
     queue.add(request(), [b"012", b"", memoryview(b"3456")])
     queue.add(request(), [bytearray(b"789")])
     pieces = []
@@ -40,7 +40,7 @@ def test_frames_are_taken_in_pieces_of_a_bounded_size(max_bytes):
 
 
 async def test_dropping_the_queue_cancels_its_pending_responses():
-    queue, pending = ResponseQueue(), Pending()
+    queue, pending = ResponseQueue(in_flight_max=100, unsent_max_bytes=1 << 20), Pending()
     queue.add(request(), [b"a"])
     queue.reserve(request(), pending)
     queue.add(request(), [b"c"])

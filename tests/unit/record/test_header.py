@@ -10,13 +10,15 @@ from raftkafka.record.build import encode_values
 from raftkafka.record.header import (
     HEADER_BYTES,
     crc_ok,
+    headers_of,
     iter_headers,
     read_header,
     set_log_append_time,
     stamp,
-    validate_produced,
 )
 from raftkafka.record.iterate import decode_records
+from raftkafka.record.produced import BatchCheck
+from raftkafka.storage.config import LogConfig
 
 LIMIT = 1 << 20
 
@@ -36,9 +38,13 @@ def patched(layout: str, position: int, value: int, count: int = 3) -> bytearray
     return resealed(content)
 
 
+def checked(content: bytes | bytearray, limit: int = LIMIT) -> memoryview:
+    return BatchCheck(LogConfig(message_max_bytes=limit)).checked(memoryview(bytearray(content)), 1_700_000_000_000)
+
+
 def refusal(content: bytes | bytearray, limit: int = LIMIT) -> ErrorCode:
     with pytest.raises(ApiError) as refused:
-        validate_produced(memoryview(content), message_max_bytes=limit)
+        checked(content, limit)
     return refused.value.code
 
 
@@ -110,7 +116,7 @@ def test_garbage_is_corruption_or_a_plausible_header(garbage: bytes) -> None:
 
 def test_a_producer_may_send_several_batches() -> None:
     content = batch(1) + batch(2) + batch(3)
-    headers = validate_produced(memoryview(content), message_max_bytes=LIMIT)
+    headers = headers_of(checked(content))
     assert [header.records_count for header in headers] == [1, 2, 3]
 
 
@@ -151,21 +157,21 @@ def test_what_a_producer_must_not_send(content: bytearray, code: ErrorCode) -> N
 
 
 @pytest.mark.parametrize("codec", [1, 2, 3, 4])
-def test_known_codecs_pass_opaquely(codec: int) -> None:
-    validate_produced(memoryview(patched(">h", 21, codec)), message_max_bytes=LIMIT)
+def test_a_known_codec_needs_records_that_it_can_decompress(codec: int) -> None:
+    assert refusal(patched(">h", 21, codec)) == ErrorCode.CORRUPT_MESSAGE
 
 
 def test_the_size_limit_is_per_batch() -> None:
     content = batch()
     twice = content + content
-    assert len(validate_produced(memoryview(twice), message_max_bytes=len(content))) == 2
+    assert checked(twice, len(content)) == twice
     assert refusal(content, len(content) - 1) == ErrorCode.MESSAGE_TOO_LARGE
 
 
 def test_base_offset_and_epoch_of_the_producer_are_ignored() -> None:
     content = batch()
     content[:16] = b"\xff" * 8 + content[8:12] + b"\xff" * 4
-    validate_produced(memoryview(content), message_max_bytes=LIMIT)
+    assert checked(content) == content
 
 
 def test_a_checksum_needs_the_whole_batch() -> None:

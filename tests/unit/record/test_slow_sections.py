@@ -7,15 +7,14 @@ from random import Random
 import cramjam
 import pytest
 
-from raftkafka.broker.produce.checks import HEAVY_BYTES
-from raftkafka.broker.requests.plain_requests import UNFOLDED_MAX_BYTES
+from raftkafka.broker.produce.row_checks import ON_LOOP_BYTES, SLOW_TIMES
 from raftkafka.model.errors import ApiError, CorruptionError
 from raftkafka.model.slices import PAUSE
 from raftkafka.record.codecs import GZIP_STRETCH_BYTES, SNAPPY_STRETCH_CHUNKS
 from raftkafka.record.compression import Workspace, WorkspaceFullError, compress, decompress
 from raftkafka.record.excerpts import IndexedBatch
 from raftkafka.record.packed import DECLINED, FULL, unfold_into
-from raftkafka.record.produced import check_produced
+from raftkafka.record.produced import BatchCheck
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.read.lookup import LIGHT_ZSTD_BYTES, HeavySearchError, search_batch
 from tests.support.protocol.odd_batches import GZIP, LZ4, PACK, SNAPPY, ZSTD, batch, record
@@ -70,8 +69,8 @@ def test_a_produced_gzip_member_is_checked_with_zlib():
 
 
 def test_no_batch_on_the_loop_is_too_large_for_zlib():
-    """The shortcut takes a gzip batch below a sixteenth of its room."""
-    assert max(HEAVY_BYTES, UNFOLDED_MAX_BYTES // 16) <= GZIP_STRETCH_BYTES
+    """The loop tries a gzip batch only below this part of its allowance."""
+    assert ON_LOOP_BYTES // SLOW_TIMES**2 <= GZIP_STRETCH_BYTES
 
 
 @pytest.mark.usefixtures("without_cramjams_gzip")
@@ -110,8 +109,8 @@ def test_only_a_thread_checks_a_batch_with_a_short_piece_before_its_last(codec, 
     assert room[: unfold_into(codec, memoryview(packed), room, None)] == PLAIN
     content = memoryview(bytearray(batch(PLAIN, first_ms=5, codec=codec, packed=packed)))
     with pytest.raises(WorkspaceFullError):
-        check_produced(content, LogConfig(), 5, Workspace(grows=False))
-    assert check_produced(content, LogConfig(), 5, Workspace())[0] is content
+        BatchCheck(LogConfig()).checked(content, 5, Workspace(grows=False))
+    assert BatchCheck(LogConfig()).checked(content, 5, Workspace()) is content
 
 
 @pytest.mark.parametrize("codec", [SNAPPY, LZ4])

@@ -8,9 +8,8 @@ import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.model.errors import CorruptionError
-from raftkafka.replica.append_state import IS_COMPILED
 from raftkafka.storage.journal import entries
-from raftkafka.storage.journal.layout import COMMIT, ENTRY, PAGE_BYTES, Head, decode_head, encode_head
+from raftkafka.storage.journal.layout import COMMIT, ENTRY, PAGE_BYTES, Head, decode_head, encode_head, entries_of
 from raftkafka.storage.journal.replay import Piece, read_journal, replay
 from raftkafka.storage.journal.ring import Journal
 from raftkafka.storage.journal.voids import VOIDS_FILE, Void, add_void
@@ -127,28 +126,18 @@ async def test_the_sync_of_a_head_may_end_after_the_removal(journal):
     assert not journal.is_live(1)
 
 
-@pytest.mark.skipif(not IS_COMPILED, reason="the C modules are not built")
-async def test_the_twins_gather_and_end_the_same_commit(logs, tmp_path):
-    async def outcome(disk, name, gather, end_commit):
-        rows = []
+async def test_a_commit_has_the_bytes_of_real_files_within_its_limits(logs, tmp_path):
+    with closing(OsDisk()) as disk:
+        order, stored = [], []
         for at, size in enumerate([10, 0, 900, 20, 30, 40]):  # small, none, too large, small, and beyond `logs_max`
-            log = await logs.open(disk, str(tmp_path / f"{name}-{at}"))
+            order.append(log := await logs.open(disk, str(tmp_path / str(at))))
+            stored.append(logs.append(log, bytes([at]) * size) if size else b"")
             log.appender.segment.takes_journal = True
-            if size:
-                logs.append(log, bytes([at]) * size)
-            rows.append((log, log.appender))
-        unsaved, room, order = {}, memoryview(bytearray(2_000)), [log for log, _ in rows]
-        size, taken, declined = gather(rows, unsaved, 3, 7, 500, room)
-        assert end_commit(taken) == []
-        states = [
-            (each.flushed_offset, each.journaling, each.segment.journaled_size, each.segment.journal_sequence)
-            for _, each in rows
-        ]
+        unsaved, room = {}, memoryview(bytearray(2_000))
+        size, taken, declined = entries.gather([(log, log.appender) for log in order], unsaved, 3, 7, 500, room)
+        assert ([*map(order.index, unsaved)], [*map(order.index, declined)]) == ([0, 3, 4], [1, 2, 5])
+        assert [bytes(each[3]) for each in entries_of(room[:size])] == [stored[at] for at in (0, 3, 4)]
+        assert entries.end_commit(taken) == []
+        assert [log.flushed_offset for log in order] == [1, 0, 0, 1, 1, 0]
         for log in order:
             log.close(to_be_deleted=True)
-        return bytes(room[:size]), [*map(order.index, unsaved)], [*map(order.index, declined)], states
-
-    with closing(OsDisk()) as disk:
-        compiled = await outcome(disk, "c", *entries.steps())
-        assert compiled == await outcome(disk, "python", entries.gather, entries.end_commit)
-    assert compiled[1:3] == ([0, 3, 4], [1, 2, 5])

@@ -3,7 +3,6 @@
 import pytest
 from crc32c import crc32c
 
-from raftkafka.compiled import COMPILED
 from raftkafka.model.errors import ApiError, DiskFullError, ErrorCode, StorageError
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import CONTROL, CRC_START, HEADER_BYTES, TRANSACTIONAL, set_attributes, stamp
@@ -32,13 +31,10 @@ def full(*_):
     raise DiskFullError("no space left")
 
 
-@pytest.mark.parametrize("is_compiled", [False, True])
 @pytest.mark.parametrize("segment_bytes", [200, 1 << 20])
 @pytest.mark.parametrize("count", [0, 2])
-async def test_a_follower_refuses_a_marker_that_cannot_be_decoded(logs, disk, count, segment_bytes, is_compiled):
-    token = COMPILED.set(is_compiled)
+async def test_a_follower_refuses_a_marker_that_cannot_be_decoded(logs, disk, count, segment_bytes):
     log = await logs.open(disk, segment_bytes=segment_bytes)
-    COMPILED.reset(token)
     stored = [transactional(offset) for offset in range(count)]
     for batch in stored:
         log.append_as_follower(batch, now_ms=NOW_MS)

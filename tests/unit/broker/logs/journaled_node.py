@@ -145,7 +145,6 @@ class Node:
     def append(self, *partitions, value=b"value"):
         for partition in partitions:
             partition.append(memoryview(encode_values([value], timestamp_ms=1_000)), NO_EPOCH, False, 1_000)
-            partition.announce()
 
     async def produce(self, *partitions, **record):
         self.append(*partitions, **record)

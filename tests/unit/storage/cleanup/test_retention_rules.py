@@ -2,7 +2,7 @@
 
 import contextvars
 from dataclasses import replace
-from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -62,7 +62,7 @@ async def test_a_record_that_is_newer_than_its_header_says_keeps_its_segment():
 
 async def test_the_start_only_rises_up_to_the_end_and_consumers_learn_of_it():
     log, news = await scripted("a b"), []
-    log.log.appender.consumers = [SimpleNamespace(news=lambda *, urgent: news.append(urgent))]
+    log.log.appender.waiting_fetches.join(Mock(news=lambda *, urgent: news.append(urgent)), follower=False)
     moves = [(log.log.cleanup.advance_log_start(each), log.log.log_start_offset) for each in (1, 1, 0, 9)]
     assert moves == [(True, 1), (False, 1), (False, 1), (True, 2)]
     assert news == [False, False]

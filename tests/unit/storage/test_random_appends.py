@@ -1,8 +1,6 @@
-"""A log with the compiled appender does exactly what one with the Python code does."""
+"""Whatever is appended, the state of a log is what its stored batches say."""
 
 import asyncio
-import contextvars
-import re
 import resource
 from pathlib import Path
 from random import Random
@@ -12,22 +10,17 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftkafka.adapters.disk.os_disk import OsDisk
-from raftkafka.compiled import COMPILED
 from raftkafka.model.errors import ApiError, CorruptionError, StorageError
-from raftkafka.record.build import encode_records
 from raftkafka.record.header import stamp
 from raftkafka.record.markers import Marker, encode_marker
-from raftkafka.record.produced import check_produced
-from raftkafka.replica import append_state, producers
 from raftkafka.replica.epochs import EpochHistory
-from raftkafka.storage.append.appender import Appender
-from raftkafka.storage.append.compiled_appender import CompiledAppender
+from raftkafka.replica.producers import ProducerTable
+from raftkafka.storage.batches import content_ok, walk
 from raftkafka.storage.directory import checkpoint
+from raftkafka.storage.producers.state import note_batch
 from raftkafka.storage.segment.segment import base_offsets
 from tests.support.example_counts import examples
 from tests.support.partitions.random_batches import CONFIGS, NOW_MS, damage, random_batch, state
-
-pytestmark = pytest.mark.skipif(not append_state.IS_COMPILED, reason="no compiler was there")
 
 
 def random_run(rng, log):
@@ -64,51 +57,40 @@ def step(rng, log):
     if rng.random() < 0.15:
         damage(rng, batch)
     if is_checked:
-        batch, _ = check_produced(batch, log.config, NOW_MS)
+        batch = log.appender.check.checked(batch, NOW_MS)
     log.producers.allow(rng.randrange(3), 0)
     return log.appender.append_produced(batch, max(0, log.epochs.latest) + (choice > 0.97), NOW_MS, is_checked)
 
 
-def outcome(rng, log):
-    try:
-        result = step(rng, log)
-    except ApiError as error:
-        result = error.code, error.message
-    return result, state(log)
+def replayed(log):
+    """The producers that recovery would find in the log's batches, and the end of each segment."""
+    table, ends = ProducerTable(0), []
+    for segment in log._segments:
+        content = segment.opened().read(0, segment.size)
+        for batch in walk(content):
+            assert batch.base_offset >= table.end
+            assert content_ok(content, batch)
+            assert log.epochs.epoch_at(batch.base_offset) == batch.leader_epoch
+            note_batch(table, batch, content)
+        ends.append((sum([batch.size for batch in walk(content)]), table.end))
+    return table, ends
 
 
 @pytest.mark.long
-@settings(max_examples=examples(300))
+@settings(max_examples=examples(100))
 @given(CONFIGS, st.integers(0, 1 << 30))
-def test_both_logs_answer_and_store_the_same(logs, config, seed):
-    def opened(is_compiled):
-        COMPILED.set(is_compiled)
-        return asyncio.run(logs.open(logs.disk(), **config))
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(producers, "CHECKPOINT_BATCHES_MIN", 7)
-        patch.setattr(producers, "PRODUCERS_MAX", 2 + seed % 2)
-        compiled, plain = (contextvars.copy_context().run(opened, each) for each in (True, False))
-        assert (type(compiled.appender), type(plain.appender)) == (CompiledAppender, Appender)
-        one, other = Random(seed), Random(seed)
-        for _ in range(50):
-            assert outcome(one, compiled) == outcome(other, plain)
-
-
-async def test_ordinary_batches_need_no_python_code(logs, disk, monkeypatch):
-    def numbered(sequence):
-        return encode_records([(None, b"v", NOW_MS, ())], producer_id=1, producer_epoch=0, base_sequence=sequence)
-
-    log = await logs.open(disk)
-    for sequence in (0, 1):
-        log.appender.append_produced(memoryview(numbered(sequence)), 0, NOW_MS)
-    batch, following = memoryview(numbered(2)), numbered(3)
-    monkeypatch.delattr(Appender, "_store")
-    appended = log.appender.append_produced(batch, 0, NOW_MS)
-    assert (appended.first_offset, appended.bytes) == (2, len(batch))
-    stamp(following, 0, 3, 0)
-    log.append_as_follower(following, now_ms=NOW_MS)
-    assert log.producers.end == 4
+def test_the_state_follows_the_stored_bytes_and_a_refusal_changes_nothing(logs, config, seed):
+    log, rng = asyncio.run(logs.open(logs.disk(), **config)), Random(seed)
+    for _ in range(50):
+        before = state(log)
+        try:
+            step(rng, log)
+        except ApiError:
+            assert state(log) == before
+    table, ends = replayed(log)
+    assert (log.producers.packed, log.producers.undecided) == (table.packed, table.undecided)
+    assert [size for size, _ in ends] == [each.size for each in log._segments]
+    assert all(end <= each.next_offset for (_, end), each in zip(ends, log._segments, strict=True))
 
 
 async def test_a_short_write_is_undone_if_the_rest_fails(logs, tmp_path):
@@ -134,18 +116,6 @@ async def test_a_follower_refuses_offsets_that_no_segment_can_index(logs, disk):
     with pytest.raises(ApiError, match="where 0 is next"):
         log.append_as_follower(logs.fetched(1 << 32, 0, b"v"), now_ms=NOW_MS)
     assert (log.log_end_offset, log.size_bytes) == (0, 0)
-
-
-@pytest.mark.parametrize("twin", append_state.TWINS)
-def test_both_languages_declare_the_same_fields(twin):
-    compiled = getattr(append_state, twin.__name__)
-    assert {each for each in vars(compiled) if not each.startswith("__")} == set(twin.__annotations__)
-
-
-def test_the_compiled_append_looks_up_no_attribute_by_name():
-    sources = [*Path(append_state.__file__).parents[1].glob("compiled/append/*.[ch]")]
-    assert sources
-    assert [each.name for each in sources if re.search("[GS]etAttr|[cC]allMethod|PyMember_", each.read_text())] == []
 
 
 def test_no_file_yields_a_number_that_the_append_state_cannot_hold():
