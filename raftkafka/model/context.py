@@ -93,6 +93,8 @@ class RequestContext:
     """Set while a librdkafka consumer reads a backlog."""
     granted: Granted | None = None
     """Kept by `authorization.permits`."""
+    trace_id: int = 0
+    """Set from the moment that the next request is sampled until it is dispatched."""
     why_not_read: Callable[[RequestContext, str], ErrorCode] | None = None
     """Checks the client's right to read a topic. Set before each fetch reaches its handler, if ACLs apply to the client."""
     may_describe: Callable[[str], bool] | None = None

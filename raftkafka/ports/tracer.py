@@ -53,3 +53,19 @@ class Tracer(Protocol):
     def carrier(self, span: Span) -> Mapping[str, str]:
         """Return `traceparent` and, if set, `tracestate` (W3C Trace Context), to continue the trace in another process."""
         ...
+
+
+class RequestTracer(Tracer, Protocol):
+    """A node's tracer. It decides before a request is decoded, so that a request without a trace needs no span."""
+
+    def draw(self) -> int:
+        """Return the id for the trace of one request, or 0 if the sampler would drop that trace."""
+        ...
+
+    def begin_trace(self, name: str, trace_id: int) -> Span:
+        """Start the server span of a request, with an id from `draw`."""
+        ...
+
+    def unsampled(self) -> AbstractContextManager[object]:
+        """Drop the spans that this task or callback starts within the block, as parts of a request without a trace."""
+        ...

@@ -102,8 +102,10 @@ class Tracing:
     """A node's tracing: `tracer` creates spans, `statistics` counts exports and drops, and `stop` flushes the queue."""
 
     def __init__(self, pipeline: Pipeline) -> None:
+        from raftkafka.adapters.tracing.sampling import SamplingTracer
+
         self._pipeline = pipeline
-        self.tracer = OpenTelemetryTracer(pipeline.provider.get_tracer("raftkafka", raftkafka.__version__))
+        self.tracer = SamplingTracer(pipeline.provider)
 
     @classmethod
     def to_collector(cls, settings: TracingSettings, *, node_id: NodeId) -> Tracing:

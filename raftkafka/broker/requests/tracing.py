@@ -27,7 +27,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import TimestampMs, TopicId
 from raftkafka.ports.consensus import Consensus
 from raftkafka.ports.probe import Probe
-from raftkafka.ports.tracer import Span, SpanKind, Tracer
+from raftkafka.ports.tracer import RequestTracer, Span, SpanKind, Tracer
 
 _WAITS: Final[dict[type[Any], str]] = {
     Produce: "wait for replicas",
@@ -44,7 +44,7 @@ class TracedDispatch:
         self,
         dispatch: Callable[[RequestContext, Request], Outcome],
         *,
-        tracer: Tracer,
+        tracer: RequestTracer,
         topic_name: Callable[[TopicId], str | None],
     ) -> None:
         self._dispatch = dispatch
@@ -52,12 +52,21 @@ class TracedDispatch:
         self._topic_name = topic_name
 
     def wants(self, context: RequestContext, api: type[Request]) -> bool:
-        return True
+        """Only a sampled request leaves the driver. Its trace id waits on the connection until it is dispatched."""
+        context.trace_id = self._tracer.draw()
+        return context.trace_id != 0
 
     def __call__(self, context: RequestContext, request: Request) -> Outcome:
+        trace_id, context.trace_id = context.trace_id or self._tracer.draw(), 0
+        if trace_id:
+            return self._traced(context, request, trace_id)
+        with self._tracer.unsampled():
+            return self._dispatch(context, request)
+
+    def _traced(self, context: RequestContext, request: Request, trace_id: int) -> Outcome:
         kind = type(request)
         tracer = self._tracer
-        span = tracer.begin(kind.__name__, SpanKind.SERVER)
+        span = tracer.begin_trace(kind.__name__, trace_id)
         if span.is_recording:
             self._describe(span, context, request)
         waiting: Span | None = None

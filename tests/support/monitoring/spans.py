@@ -14,7 +14,7 @@ from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from opentelemetry.sdk.trace.sampling import ALWAYS_ON, ParentBased, Sampler
 
-from raftkafka.adapters.tracing import OpenTelemetryTracer
+from raftkafka.adapters.tracing.sampling import SamplingTracer
 
 
 class SpansInMemory:
@@ -24,7 +24,7 @@ class SpansInMemory:
         self._exporter = InMemorySpanExporter()
         provider = TracerProvider(sampler=ParentBased(sampler), shutdown_on_exit=False)
         provider.add_span_processor(SimpleSpanProcessor(self._exporter))
-        self.tracer = OpenTelemetryTracer(provider.get_tracer("test"))
+        self.tracer = SamplingTracer(provider)
 
     @property
     def finished(self) -> list[ReadableSpan]:

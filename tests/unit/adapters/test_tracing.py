@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import os
 import socket
 import sys
@@ -12,6 +13,8 @@ import time
 import pytest
 from opentelemetry.sdk import environment_variables
 from opentelemetry.sdk.trace.export import SpanExporter, SpanExportResult
+from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+from opentelemetry.sdk.trace.sampling import ALWAYS_OFF, ALWAYS_ON, TraceIdRatioBased
 
 from raftkafka.adapters import tracing as module
 from raftkafka.adapters.tracing import OpenTelemetryTracer, Tracing
@@ -21,7 +24,7 @@ from raftkafka.model.ids import NodeId
 from raftkafka.ports.probe import TraceStatistics
 from raftkafka.ports.tracer import SpanKind
 from raftkafka.settings.values import TracesExporter, TracingSettings
-from tests.support.monitoring.spans import collector
+from tests.support.monitoring.spans import SpansInMemory, collector
 from tests.support.waiting import eventually
 
 
@@ -168,3 +171,40 @@ def test_a_variable_that_is_no_number_is_named(monkeypatch):
 
 def test_the_result_of_the_sdk_is_what_is_counted():
     assert {each.name for each in SpanExportResult} == {"SUCCESS", "FAILURE"}
+
+
+@pytest.mark.parametrize(
+    ("variables", "share"),
+    [
+        ({}, 0.1),
+        ({"OTEL_TRACES_SAMPLER": "traceidratio", "OTEL_TRACES_SAMPLER_ARG": "0.5"}, 0.5),
+        ({"OTEL_TRACES_SAMPLER": "parentbased_traceidratio", "OTEL_TRACES_SAMPLER_ARG": "0.5"}, 0.5),
+        ({"OTEL_TRACES_SAMPLER": "always_off"}, 0),
+        ({"OTEL_TRACES_SAMPLER": "parentbased_always_off"}, 0),
+        ({"OTEL_TRACES_SAMPLER": "always_on"}, 1),
+        ({"OTEL_SDK_DISABLED": "true"}, 0),
+    ],
+)
+async def test_a_draw_tells_the_decision_of_the_sampler(monkeypatch, variables, share):
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+    tracing = Tracing(pipeline(InMemorySpanExporter(), sampled=0.1, node_id=NodeId(1)))
+    tracer = tracing.tracer
+    drawn = [trace_id for _ in range(2_000) if (trace_id := tracer.draw())]
+    assert abs(len(drawn) - 2_000 * share) <= 6 * math.sqrt(2_000 * share * (1 - share))
+    assert all(tracer.begin_trace("Produce", each).is_recording for each in drawn)
+    if share < 1:
+        with tracer.unsampled():
+            assert not any(tracer.begin("commit metadata", SpanKind.INTERNAL).is_recording for _ in range(200))
+    await tracing.stop()
+
+
+def test_a_sampler_of_another_kind_sees_every_request():
+    class OnlyFetches(TraceIdRatioBased):
+        def should_sample(self, parent_context, trace_id, name, **more):
+            return (ALWAYS_ON if name == "Fetch" else ALWAYS_OFF).should_sample(parent_context, trace_id, name)
+
+    tracer = SpansInMemory(OnlyFetches(0)).tracer
+    assert all(tracer.draw() for _ in range(100))
+    assert tracer.begin_trace("Fetch", tracer.draw()).is_recording
+    assert not tracer.begin_trace("Produce", tracer.draw()).is_recording

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 import pytest
-from opentelemetry.sdk.trace.sampling import ALWAYS_OFF
+from opentelemetry.sdk.trace.sampling import ALWAYS_OFF, TraceIdRatioBased
 from opentelemetry.trace import SpanKind, StatusCode
 
 from raftkafka.broker.requests.tracing import TracedControllerQueue, TracedDispatch
@@ -172,3 +172,20 @@ async def test_what_is_not_sampled_leaves_nothing_and_its_parts_neither(world, o
     await traced(world, spans)(CONTEXT, produce(orders))
     await asyncio.sleep(0)
     assert spans.finished == []
+
+
+async def test_a_wanted_request_gets_its_span_and_the_next_one_has_its_own_chance(world):
+    spans, context = SpansInMemory(TraceIdRatioBased(0.25)), RequestContext(listener="", client_address="")
+    dispatch = traced(world, spans, lambda context, request: None)
+    wanted = []
+    for _ in range(2_000):
+        if dispatch.wants(context, Produce):
+            wanted.append(context.trace_id)
+            dispatch(context, Produce(acks=0, timeout_ms=0, partitions=()))
+        dispatch(context, DescribeCluster())
+    assert [each.context.trace_id for each in spans.finished if each.name == "Produce"] == wanted
+    others = {each.context.trace_id for each in spans.finished if each.name == "DescribeCluster"}
+    assert others.isdisjoint(wanted)
+    # Six standard deviations.
+    assert 384 < len(wanted) < 616
+    assert 384 < len(others) < 616
