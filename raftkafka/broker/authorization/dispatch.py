@@ -33,6 +33,15 @@ def _has_rules(kind: type[Request]) -> bool:
     return kind in RULES and (RULES[kind] is not at_controller or kind in CONTROLLER_RULES)
 
 
+async def wait_for_acls(is_current: Callable[[], bool]) -> None:
+    """Raises ApiError after METADATA_WAIT_S."""
+    until = asyncio.get_running_loop().time() + METADATA_WAIT_S
+    while not is_current():
+        if asyncio.get_running_loop().time() >= until:
+            raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, NOT_READY)
+        await sleep(LOOK_S)
+
+
 class AuthorizedDispatch:
     """Raises InvariantViolationError for an API that has no rule.
 
@@ -88,11 +97,7 @@ class AuthorizedDispatch:
         return Pending.of(self._once_current(replace(context), request))
 
     async def _once_current(self, context: RequestContext, request: Request) -> Response:
-        until = asyncio.get_running_loop().time() + METADATA_WAIT_S
-        while not self._is_current():
-            if asyncio.get_running_loop().time() >= until:
-                raise ApiError(ErrorCode.COORDINATOR_NOT_AVAILABLE, NOT_READY)
-            await sleep(LOOK_S)
+        await wait_for_acls(self._is_current)
         outcome = await in_slices(self, context, request)
         assert outcome is not None, "only Produce has no answer"
         return await outcome.sliced_result() if isinstance(outcome, Pending) else outcome

@@ -14,8 +14,6 @@ from raftkafka.broker.responses.pending import Outcome
 from raftkafka.model.api import Response, refusals
 from raftkafka.model.api import groups as api
 from raftkafka.model.api.committed_offsets import (
-    OffsetCommit,
-    OffsetCommitTopic,
     OffsetDelete,
     OffsetFetch,
     OffsetFetchGroupResponse,
@@ -23,9 +21,7 @@ from raftkafka.model.api.committed_offsets import (
     OffsetFetchTopicResponse,
 )
 from raftkafka.model.api.group_members import SyncGroup
-from raftkafka.model.api.transactions import TxnOffsetCommit
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.rights import CLUSTER_NAME, AclOperation, AclResourceType
 from raftkafka.model.slices import sliced_rows
 
@@ -81,27 +77,6 @@ def check_list(access: Access, request: api.ListGroups, proceed: Proceed) -> Out
         return replace(response, groups=tuple(groups))
 
     return after(proceed(request), only_visible)
-
-
-def check_commit_in_transaction(access: Access, request: TxnOffsetCommit, proceed: Proceed) -> Outcome:
-    code = access.why_not(AclOperation.WRITE, AclResourceType.TRANSACTIONAL_ID, request.transactional_id)
-    return check_commit(access, request, proceed, code)
-
-
-def check_commit(
-    access: Access, request: OffsetCommit | TxnOffsetCommit, proceed: Proceed, code: ErrorCode = _NONE
-) -> Outcome:
-    """An error in `code` refuses the whole request."""
-    code = code or access.why_not(AclOperation.READ, _GROUP, request.group_id)
-    if code is not _NONE:
-        return request.refusal(code)
-    return refuse_rows(request, proceed, partial(_why_not_commit, access))
-
-
-def _why_not_commit(access: Access, topic: OffsetCommitTopic) -> ErrorCode:
-    if not topic.name and topic.topic_id != NO_TOPIC_ID:
-        return ErrorCode.UNKNOWN_TOPIC_ID  # the id has no name on this node
-    return access.why_not(AclOperation.READ, _TOPIC, topic.name)
 
 
 def check_offset_delete(access: Access, request: OffsetDelete, proceed: Proceed) -> Outcome:

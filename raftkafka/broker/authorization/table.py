@@ -216,7 +216,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     EndTxn: transactions.check_end,
     ListTransactions: transactions.check_list,
     DescribeTransactions: transactions.check_describe,
-    TxnOffsetCommit: groups.check_commit_in_transaction,
+    TxnOffsetCommit: in_handler,
     WriteTxnMarkers: transactions.check_markers,
     DescribeProducers: topic_rows(_O.READ, if_unknown=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION),
     # Topics
@@ -233,7 +233,7 @@ RULES: Final[Mapping[type[Request], Rule]] = {
     LeaveGroup: on_group(_O.READ),
     ConsumerGroupHeartbeat: consumer_groups.check_heartbeat,
     ConsumerGroupDescribe: consumer_groups.check_describe,
-    OffsetCommit: groups.check_commit,
+    OffsetCommit: in_handler,
     OffsetFetch: groups.check_offset_fetch,
     OffsetDelete: groups.check_offset_delete,
     DescribeGroups: groups.check_describe,

@@ -28,13 +28,10 @@ from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
-from raftkafka.group.commits import CommitPlan, WhyNot, plan_commit
-from raftkafka.group.consumer.commits import IsOutdated
 from raftkafka.group.effects import GroupState
 from raftkafka.group.records import GroupLogRecord, encode_checked
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, PartitionState
-from raftkafka.model.api.committed_offsets import OffsetCommit
 from raftkafka.model.api.share_state import (
     ExchangeShareState,
     ExchangeShareStateResponse,
@@ -78,24 +75,6 @@ class GroupCoordinator(Shards[GroupShard]):
         self._commits_before = 0
         self._rebalances_before = 0
         store.subscribe(self._on_change)
-
-    def plan_commit(self, request: OffsetCommit, why_not: WhyNot, is_outdated: IsOutdated | None = None) -> CommitPlan:
-        """For the topics of the current image. May pause."""
-        image, shard = self._store.image, self.serving(request.group_id)
-
-        def known_partitions(name: str) -> int:
-            topic = image.topic_by_name(name)
-            return 0 if topic is None or shard is None else shard.known_partitions(request.group_id, topic)
-
-        return plan_commit(
-            request,
-            why_not,
-            topic_ids=image.topic_ids,
-            known_partitions=known_partitions,
-            is_outdated=is_outdated,
-            metadata_max_bytes=self._settings.offset_metadata_max_bytes,
-            now_ms=self._clock.now_ms(),
-        )
 
     def _new_shard(self, partition: Partition) -> GroupShard:
         topic_id = partition.topic_partition.topic_id

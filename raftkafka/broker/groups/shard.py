@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 from typing import Any, Final
 
+from raftkafka.broker.coordinators.awaited import CommitWait
 from raftkafka.broker.coordinators.log import CoordinatorLog, Encoded
 from raftkafka.broker.groups.classic_groups import ClassicGroups
 from raftkafka.broker.groups.consumer_groups import ConsumerGroups, Soon
@@ -21,10 +22,9 @@ from raftkafka.broker.groups.share_groups import ShareGroups
 from raftkafka.broker.groups.share_states import ShareStateKeeper
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.responses.pending import Pending
+from raftkafka.broker.responses.timeouts import Timeouts
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.classic.membership import ClassicMembership
-from raftkafka.group.commits import CommitPlan
 from raftkafka.group.consumer import classic_members, descriptions
 from raftkafka.group.consumer.commits import IsOutdated, outdated_commits, why_not_commit, why_not_fetch
 from raftkafka.group.consumer.membership import ConsumerMembership
@@ -32,20 +32,19 @@ from raftkafka.group.effects import Client
 from raftkafka.group.group import Group, StartOf, from_zero
 from raftkafka.group.live_topics import LiveTopics
 from raftkafka.group.loading import LoadedGroups
-from raftkafka.group.records import GroupLogRecord, OffsetRecord
+from raftkafka.group.records import GroupLogRecord
 from raftkafka.group.share.membership import ShareMembership
 from raftkafka.group.table import GroupTable
 from raftkafka.metadata.image import Topic
 from raftkafka.model.api import group_members
 from raftkafka.model.api.committed_offsets import (
-    OffsetCommit,
-    OffsetCommitResponse,
     OffsetFetchGroup,
     OffsetFetchGroupResponse,
 )
 from raftkafka.model.api.consumer_groups import DescribedConsumerGroup
 from raftkafka.model.api.groups import DescribedGroup
 from raftkafka.model.api.member_software import MemberSoftware
+from raftkafka.model.commit_table import CommitTable, Stage
 from raftkafka.model.encoding.kafka_types import STRING_MAX_BYTES, fitted
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_MEMBER, GroupId, MemberId, TopicId
@@ -55,8 +54,28 @@ _log = logging.getLogger("raftkafka.groups")
 
 MEMBER_SUFFIX_BYTES: Final = 37
 """A classic member's id is its instance id or client id, a dash and a UUID."""
+COMMIT_KNOWS_EPOCHS_FROM: Final = 9
+"""The first version of Kafka's OffsetCommit for members with the consumer protocol (KIP-848)."""
+BRIEF_PARTS_MAX: Final = 144
+"""A commit with so many rows and topics takes about a millisecond, so it needs no pause."""
 
 _NONE: Final = ErrorCode.NONE
+
+
+class _AppendedCommit(CommitWait):
+    """Gives the outcome of an append to the rows of its table."""
+
+    __slots__ = ("_table",)
+
+    def __init__(self, table: CommitTable, timeouts: Timeouts, timeout_s: float) -> None:
+        self._table = table
+        CommitWait.__init__(self, timeouts, timeout_s)
+
+    def _finish(self, code: ErrorCode) -> None:
+        if code is _NONE:
+            self._table.finish()
+        else:
+            self._table.refuse(code, Stage.ACCEPTED)
 
 
 class GroupShard:
@@ -280,31 +299,23 @@ class GroupShard:
 
     # Offsets
 
-    def commit(
-        self,
-        request: OffsetCommit,
-        plan: CommitPlan,
-        rows: Encoded,
-        producer: tuple[int, int] | None = None,
-        *,
-        knows_epochs: bool = True,
-    ) -> OffsetCommitResponse | Pending[OffsetCommitResponse]:
-        """`rows` are the plan's records. With a `producer` (id and epoch), they take effect when its transaction
-        commits. For `knows_epochs`, see `why_not_commit`.
-        """
-        group = self.admit_commit(request, plan.records, producer is not None, knows_epochs)
-        if isinstance(group, ErrorCode):
-            return plan.refused(group)
-        if not plan.records:
-            return plan.stored(_NONE)
-        answer, settle = self.log.awaited(plan.stored, timeout_s=self.parts.commit_timeout_s)
-        self.offsets.commit(group, plan.records, rows, producer, settle)
-        return answer
+    def commit(self, table: CommitTable, encoded: Encoded) -> None:
+        """Append the records of a checked table if the group allows it, and finish the table with the outcome. Never pauses."""
+        group = self._admit_commit(table)
+        if not isinstance(group, Group):
+            table.refuse(group, Stage.FOUND)
+        elif not table.records:
+            table.finish()
+        else:
+            transaction, table.is_waiting = table.transaction, True
+            producer = None if transaction is None else (transaction.producer_id, transaction.producer_epoch)
+            wait = _AppendedCommit(table, self.log.timeouts, self.parts.commit_timeout_s)
+            is_brief = producer is None and table.parts <= BRIEF_PARTS_MAX
+            self.offsets.commit(group, table.records, encoded, producer, wait.settle, is_brief=is_brief)
 
-    def admit_commit(
-        self, request: OffsetCommit, records: Sequence[OffsetRecord], in_transaction: bool, knows_epochs: bool
-    ) -> Group | ErrorCode:
-        """The group, if it allows the commit. Nothing may pause between this call and the append."""
+    def _admit_commit(self, request: CommitTable) -> Group | ErrorCode:
+        """The group, if it allows the commit. This may create the group, or renew the member's session."""
+        in_transaction = request.transaction is not None
         if (group := self.parts.groups.get(request.group_id)) is None:
             if request.generation_id >= 0:
                 return ErrorCode.ILLEGAL_GENERATION
@@ -322,7 +333,12 @@ class GroupShard:
             )
         elif isinstance(membership, ConsumerMembership):
             error = why_not_commit(
-                membership, request, records, self._topics, in_transaction=in_transaction, knows_epochs=knows_epochs
+                membership,
+                request,
+                request.records,
+                self._topics,
+                in_transaction=in_transaction,
+                knows_epochs=not 0 <= request.kafka_version < COMMIT_KNOWS_EPOCHS_FROM,
             )
         else:
             error = ErrorCode.GROUP_ID_NOT_FOUND
@@ -336,7 +352,7 @@ class GroupShard:
                 return group.offsets.known_partitions(topic.name, growth)
         return len(topic.partitions)
 
-    def outdated_commits(self, request: OffsetCommit) -> IsOutdated | None:
+    def outdated_commits(self, request: CommitTable) -> IsOutdated | None:
         """Only a consumer group knows the ids of the topics that a member reads."""
         group = self.parts.groups.get(request.group_id)
         if group is None or not isinstance(group.membership, ConsumerMembership):

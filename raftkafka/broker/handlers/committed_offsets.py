@@ -1,7 +1,6 @@
-"""OffsetCommit, OffsetFetch and OffsetDelete, served by the group coordinator.
+"""OffsetFetch and OffsetDelete, served by the group coordinator.
 
-Layer 3. The handler checks that topics exist; the group decides whether a commit is allowed. A request can repeat one
-offset with large metadata, so responses are limited to ANSWER_MAX_CHARS.
+Layer 3. A request can repeat one offset with large metadata, so responses are limited to ANSWER_MAX_CHARS.
 """
 
 from __future__ import annotations
@@ -12,23 +11,15 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from raftkafka.broker.coordinators.log import Encoded
 from raftkafka.broker.groups.coordinator import GroupCoordinator
-from raftkafka.broker.handlers.group_members import check_group_id
 from raftkafka.broker.handlers.log_starts import LogStarts
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
-from raftkafka.broker.responses.pending import Outcome, Pending, mapped
-from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.broker.turns import in_slices
-from raftkafka.group.commits import CommitPlan, refused_commit
+from raftkafka.group.ids import check_group_id
 from raftkafka.metadata.decide import restoring_topics
-from raftkafka.metadata.image import Image, Topic
+from raftkafka.metadata.image import Image
 from raftkafka.model.api.committed_offsets import (
-    OffsetCommit,
-    OffsetCommitPartition,
-    OffsetCommitResponse,
-    OffsetCommitTopic,
     OffsetDelete,
     OffsetDeletePartitionResponse,
     OffsetDeleteResponse,
@@ -39,29 +30,17 @@ from raftkafka.model.api.committed_offsets import (
     OffsetFetchGroupResponse,
     OffsetFetchResponse,
 )
-from raftkafka.model.api.transactions import TxnOffsetCommit, TxnOffsetCommitResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.features import EPOCH_PER_TRANSACTION
-from raftkafka.model.ids import NO_TOPIC_ID, Offset, PartitionIndex, TopicId, TopicIdPartition
+from raftkafka.model.ids import Offset, TopicIdPartition
 from raftkafka.model.slices import sliced
 
 ANSWER_MAX_CHARS: Final = 8 << 20
 """Maximum characters of metadata and names in an OffsetFetch response: at most 32 MB, the limit of a frame header."""
 
-COMMIT_KNOWS_EPOCHS_FROM: Final = 9
-"""The first version of Kafka's OffsetCommit for members with the consumer protocol (KIP-848)."""
-
-_Prepared = tuple[CommitPlan, Encoded, Image]
 _Starts = Mapping[TopicIdPartition, Offset]
-_Committed = OffsetCommitResponse | Pending[OffsetCommitResponse]
 
 _NONE = ErrorCode.NONE
-_FOR_GROUP_CLIENTS: Final = {
-    ErrorCode.NOT_ENOUGH_REPLICAS: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
-    ErrorCode.NOT_LEADER_OR_FOLLOWER: ErrorCode.NOT_COORDINATOR,
-}
-"""The retriable errors of Produce, and those that make a group's client do the same."""
 
 
 class _KnownStarts:
@@ -83,106 +62,11 @@ class CommittedOffsetsHandler:
         *,
         coordinator: GroupCoordinator,
         store: MetadataStore,
-        verifier: Verifier,
         find_starts: Callable[[Collection[TopicIdPartition]], Awaitable[_Starts]],
     ) -> None:
         self._find_starts = find_starts
         self._coordinator = coordinator
         self._store = store
-        self._verifier = verifier
-
-    def commit(
-        self, context: RequestContext, request: OffsetCommit
-    ) -> OffsetCommitResponse | Awaitable[OffsetCommitResponse]:
-        knows_epochs = not 0 <= context.kafka_version < COMMIT_KNOWS_EPOCHS_FROM
-        try:
-            check_group_id(request.group_id, may_be_empty=True)
-            plan, rows, _ = self._prepared(request)
-            if not plan.reaches_group:
-                return plan.stored(_NONE)  # the group is neither created nor told that the member is alive
-            shard = self._coordinator.shard_of(request.group_id)
-        except ApiError as error:
-            return refused_commit(request, error.code)
-        return shard.commit(request, plan, rows, knows_epochs=knows_epochs)
-
-    def _prepared(self, request: OffsetCommit) -> _Prepared:
-        """The commit's plan, its encoded records, and the image that they rest on. May pause.
-
-        Raises:
-            ApiError: as `GroupCoordinator.shard_of`.
-        """
-        while True:
-            shard, image = self._coordinator.shard_of(request.group_id), self._store.image
-            plan = self._coordinator.plan_commit(request, partial(_why_not, image), shard.outdated_commits(request))
-            rows = shard.log.encoded(plan.records)
-            if self._has_same_topics(request, image):
-                return plan, rows, image
-
-    def _has_same_topics(self, request: OffsetCommit, image: Image) -> bool:
-        """An offset of a topic that was deleted meanwhile could replace one of a new topic of its name."""
-        then, now = image.topic_ids, self._store.image.topic_ids
-        return then is now or all(then.get(each.name) == now.get(each.name) for each in request.topics)
-
-    def commit_in_transaction(self, _: RequestContext, request: TxnOffsetCommit) -> Outcome:
-        plain = OffsetCommit(
-            group_id=request.group_id,
-            generation_id=request.generation_id,
-            member_id=request.member_id,
-            group_instance_id=request.group_instance_id,
-            topics=request.topics,
-        )
-        try:
-            check_group_id(request.group_id)
-            outcome = self._commit_in_transaction(request, plain)
-        except ApiError as error:
-            outcome = refused_commit(plain, error.code)
-        return mapped(outcome, lambda answer: TxnOffsetCommitResponse(topics=answer.topics))
-
-    def _commit_in_transaction(self, request: TxnOffsetCommit, plain: OffsetCommit) -> _Committed:
-        """May pause, but not between the verification and the append."""
-        plan, rows, image = self._prepared(plain)
-        if not plan.reaches_group or not any(each.partitions for each in plan.topics):
-            return plan.stored(_NONE)  # without opening a transaction
-        shard = self._coordinator.shard_of(request.group_id)
-        place, producer = shard.log.partition, (request.producer_id, request.producer_epoch)
-        if not self._verifier.admit_at_once([place], request.transactional_id, producer):
-            return Pending.of(self._verify_and_commit(request, plain, (plan, rows, image)))
-        try:
-            return shard.commit(plain, plan, rows, producer)
-        finally:
-            self._verifier.dismiss([place], request.producer_id)
-
-    async def _verify_and_commit(
-        self, request: TxnOffsetCommit, plain: OffsetCommit, prepared: _Prepared
-    ) -> OffsetCommitResponse:
-        try:
-            while (answer := await self._commit_once_verified(request, plain, prepared)) is None:
-                prepared = await in_slices(self._prepared, plain)
-        except ApiError as error:
-            return await in_slices(refused_commit, plain, error.code)
-        return answer
-
-    async def _commit_once_verified(
-        self, request: TxnOffsetCommit, plain: OffsetCommit, prepared: _Prepared
-    ) -> OffsetCommitResponse | None:
-        """None if topics have changed meanwhile. Nothing may pause between the verification and the append."""
-        plan, rows, image = prepared
-        if not plan.reaches_group:
-            return plan.stored(_NONE)  # all of its topics were deleted
-        place = self._coordinator.shard_of(request.group_id).log.partition
-        producer = request.producer_id, request.producer_epoch
-        code = await self._verifier.admit(
-            [place], request.transactional_id, producer, adds=request.transaction_version >= EPOCH_PER_TRANSACTION
-        )
-        if code is not _NONE:
-            return await in_slices(plan.refused, _FOR_GROUP_CLIENTS.get(code, code))
-        try:
-            if not self._has_same_topics(plain, image):
-                return None
-            outcome = self._coordinator.shard_of(request.group_id).commit(plain, plan, rows, producer)
-        finally:
-            self._verifier.dismiss([place], request.producer_id)
-        return outcome if isinstance(outcome, OffsetCommitResponse) else await outcome
 
     async def fetch_if_current(
         self, confirm_metadata: Callable[[], Awaitable[bool]], context: RequestContext, request: OffsetFetch
@@ -294,31 +178,12 @@ def _awaits_offsets(image: Image, wanted: OffsetFetchGroup) -> bool:
     return any(map(restoring_topics.awaits_group_offsets, topics))
 
 
-def _why_not(image: Image, topic: OffsetCommitTopic, each: OffsetCommitPartition) -> ErrorCode:
-    known = image.topic_by_name(topic.name)
-    return why_not_offset(known, topic.topic_id, each.partition)
-
-
-def why_not_offset(known: Topic | None, asked_id: TopicId, partition: PartitionIndex) -> ErrorCode:
-    """Whether an offset may be committed in the `known` topic. `asked_id` is the topic's id in the request, if any."""
-    if asked_id != NO_TOPIC_ID and (known is None or known.topic_id != asked_id):
-        # The topic was deleted, even if a new one has its name.
-        return ErrorCode.UNKNOWN_TOPIC_ID
-    if known is None or not 0 <= partition < len(known.partitions) or restoring_topics.is_restoring(known):
-        return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    return _NONE
-
-
 def routes(services: Services) -> Routes:
     starts = LogStarts(
         node_id=services.settings.node_id, store=services.store, replicas=services.replicas, peers=services.peers
     )
-    handler = CommittedOffsetsHandler(
-        coordinator=services.groups, store=services.store, verifier=services.verifier, find_starts=starts.find
-    )
+    handler = CommittedOffsetsHandler(coordinator=services.groups, store=services.store, find_starts=starts.find)
     return {
-        OffsetCommit: handler.commit,
-        TxnOffsetCommit: handler.commit_in_transaction,
         OffsetFetch: partial(handler.fetch_if_current, services.confirm_metadata),
         OffsetDelete: handler.delete,
     }

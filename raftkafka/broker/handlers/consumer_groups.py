@@ -8,11 +8,12 @@ from functools import partial
 from raftkafka.broker.groups.consumer_groups import DISABLED
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.description_budget import DescriptionBudget
-from raftkafka.broker.handlers.group_members import check_group_id, client_of
+from raftkafka.broker.handlers.group_members import client_of
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.responses.pending import results_of
 from raftkafka.broker.turns import in_slices
 from raftkafka.group.consumer.heartbeats import check_fields
+from raftkafka.group.ids import check_group_id
 from raftkafka.model.api import consumer_groups as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -10,6 +10,7 @@ from raftkafka.broker.groups.shard import MEMBER_SUFFIX_BYTES
 from raftkafka.broker.groups.sync_protocol import lacks_protocol
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.group.effects import Client
+from raftkafka.group.ids import check_group_id
 from raftkafka.model.api import group_members as api
 from raftkafka.model.context import RequestContext
 from raftkafka.model.encoding.kafka_types import STRING_MAX_BYTES
@@ -67,15 +68,6 @@ class MembershipHandler:
             return self._coordinator.shard_of(request.group_id).leave(request)
         except ApiError as error:
             return api.LeaveGroupResponse(error_code=error.code)
-
-
-def check_group_id(group_id: str, *, may_be_empty: bool = False) -> None:
-    """
-    Raises:
-        ApiError: INVALID_GROUP_ID. Only offsets may belong to a group without a name, as in Kafka.
-    """
-    if (not group_id and not may_be_empty) or len(group_id.encode()) > STRING_MAX_BYTES:
-        raise ApiError(ErrorCode.INVALID_GROUP_ID, "the group id is empty or too long")
 
 
 def _check_names(request: api.JoinGroup) -> None:

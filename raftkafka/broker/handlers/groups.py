@@ -8,11 +8,11 @@ from typing import Final
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.description_budget import DescriptionBudget
-from raftkafka.broker.handlers.group_members import check_group_id
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.responses.pending import results_of
 from raftkafka.broker.turns import in_slices
+from raftkafka.group.ids import check_group_id
 from raftkafka.model.api import groups as api
 from raftkafka.model.api.member_software import DescribeMemberSoftware, DescribeMemberSoftwareResponse
 from raftkafka.model.context import RequestContext

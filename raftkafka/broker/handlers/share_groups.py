@@ -14,10 +14,11 @@ from raftkafka.broker.groups.description_budget import DescriptionBudget
 from raftkafka.broker.groups.shard import GroupShard
 from raftkafka.broker.groups.share_groups import check_fields
 from raftkafka.broker.groups.share_states import StoredPartition, StoredTopic
-from raftkafka.broker.handlers.group_members import check_group_id, client_of
+from raftkafka.broker.handlers.group_members import client_of
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.shares.descriptions import ShareDescriptions
 from raftkafka.broker.turns import in_slices
+from raftkafka.group.ids import check_group_id
 from raftkafka.metadata.image import Image
 from raftkafka.model.api import share_groups as api
 from raftkafka.model.api.share_state import DescribedSharePartition, ExchangeShareState, ExchangeShareStateResponse

@@ -40,7 +40,7 @@ from raftkafka.model.api.share_state import DescribeSharePartitions
 from raftkafka.model.api.upkeep import AlterUpkeep, DescribeUpkeep
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.model.ids import NodeId, TopicIdPartition
+from raftkafka.model.ids import GenerationId, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced_rows
 
 START_WAIT_S: Final = 8.0
@@ -147,7 +147,7 @@ class Readiness:
             return self._for_metadata(request, is_kafka, names_unknown, passed)
         if kind is AlterConfigs or kind is DescribeConfigs:
             return self._for_configs(request) if passed < _CAUGHT_UP and self._catch_up.may_help else None
-        if kind is OffsetCommit and passed < _CAUGHT_UP and self.holds_commit(request):
+        if kind is OffsetCommit and passed < _CAUGHT_UP and self.holds_commit(request.generation_id):
             return self._caught_up()
         places: list[TopicIdPartition | None] = []
         if kind in _FOR_LEADERS:
@@ -168,9 +168,9 @@ class Readiness:
             return self._opened(pending)
         return None
 
-    def holds_commit(self, request: OffsetCommit) -> bool:
+    def holds_commit(self, generation_id: GenerationId) -> bool:
         """Whether a commit waits for metadata: a tool may have just recreated the topic, and would write to the old one."""
-        return request.generation_id < 0 and self._catch_up.has_unapplied and self._catch_up.may_help
+        return generation_id < 0 and self._catch_up.has_unapplied and self._catch_up.may_help
 
     def _at_start(self, request: Request, is_kafka: bool) -> Wait | None:
         """Kafka's protocol has no error for a starting node. Even ApiVersions waits, because it reports the features."""

@@ -26,13 +26,12 @@ from raftkafka.broker.transactions.producer_ids import ProducerIds
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.backup_steps import BackupStep
-from raftkafka.model.api.committed_offsets import OffsetCommit
 from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, StorageError
 from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import BrokerEpoch, TopicIdPartition
+from raftkafka.model.ids import BrokerEpoch, GenerationId, TopicIdPartition
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.consensus import Consensus
 from raftkafka.ports.peer import Peers
@@ -83,7 +82,7 @@ class Services:
     """Whether the partitions of this node match the current metadata."""
     has_started: Callable[[], bool]
     """Whether the current metadata lists this node, and the node may lead."""
-    holds_commit: Callable[[OffsetCommit], bool]
+    holds_commit: Callable[[GenerationId], bool]
     """As `Readiness.holds_commit`."""
     confirm_metadata: Callable[[], Awaitable[bool]]
     """As `CatchUp.confirm`."""

@@ -12,7 +12,8 @@ from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.consumer.partitions import Topics
 from raftkafka.group.consumer.values import Holding
 from raftkafka.group.records import OffsetRecord
-from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetFetchGroup
+from raftkafka.model.api.committed_offsets import OffsetFetchGroup
+from raftkafka.model.commit_table import CommitTable
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_GENERATION, NO_MEMBER, MemberId, PartitionIndex, TopicId
 
@@ -23,7 +24,7 @@ IsOutdated = Callable[[TopicId, PartitionIndex], bool]
 
 def why_not_commit(
     group: ConsumerMembership,
-    request: OffsetCommit,
+    request: CommitTable,
     records: Iterable[OffsetRecord],
     topics: Topics,
     *,

@@ -51,10 +51,6 @@ class OffsetCommitTopic:
     partitions: tuple[OffsetCommitPartition, ...]
 
 
-PlainTopic = tuple[str | TopicId, list[tuple[PartitionIndex, Offset, LeaderEpoch, str]]]
-"""A topic of a commit that skips the dispatch: its name or id, and the fields of each `OffsetCommitPartition`."""
-
-
 @frozen
 class OffsetCommit(Request["OffsetCommitResponse"]):
     """Sent to the group coordinator. Commits with no generation and no member id come from outside the group; they are

@@ -13,6 +13,7 @@ from itertools import islice
 from typing import Any, Final, Protocol
 
 from raftkafka.model.api import Request
+from raftkafka.model.encoding.kafka_types import FlexibleReader, Reader, copied
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId, TopicId
 from raftkafka.model.rights import CLUSTER_NAME, AclResourceType
@@ -88,6 +89,15 @@ class Api:
         if any(each.name == "error_code" for each in self.response.fields):
             return {"error_code": error.code, "error_message": error.message}
         return request.refusal(error.code, error.message)
+
+
+def body_reader(rest: memoryview, version: int, flexible: bool, elements_max: int) -> Reader:
+    """A reader at the body of a request. `rest` is what follows the client id. May pause."""
+    if not flexible:
+        return Reader(copied(rest), version, elements_max=elements_max)
+    given = FlexibleReader(copied(rest), version, elements_max=elements_max)
+    given.end_of_structure()  # tagged fields of the header
+    return given
 
 
 @cache

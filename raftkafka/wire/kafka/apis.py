@@ -11,6 +11,7 @@ from typing import Final
 
 from raftkafka.wire.kafka import (
     cluster,
+    commit,
     committed_offsets,
     configs,
     consumer_groups,
@@ -39,7 +40,7 @@ SHARE_ACKNOWLEDGE: Final = 79
 APIS: Final[Mapping[int, Api]] = {
     2: offsets.LIST_OFFSETS,
     3: cluster.METADATA,
-    8: committed_offsets.OFFSET_COMMIT,
+    8: commit.OFFSET_COMMIT,
     9: committed_offsets.OFFSET_FETCH,
     10: groups.FIND_COORDINATOR,
     11: groups.JOIN_GROUP,

@@ -1,14 +1,12 @@
-"""Offsets of consumer groups: OffsetCommit (8), OffsetFetch (9), OffsetDelete (47). Layer 2."""
+"""Offsets of consumer groups: OffsetFetch (9) and OffsetDelete (47). Layer 2."""
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any, Final
 
 from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.api.refusals import refused
 from raftkafka.model.errors import ErrorCode
-from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.layout import (
@@ -29,73 +27,6 @@ from raftkafka.wire.kafka.layout import (
 
 BY_ID: Final = 10
 """The first version that identifies topics by id instead of by name."""
-OVERSIZED_COMMIT: Final = ErrorCode.INVALID_COMMIT_OFFSET_SIZE, ErrorCode.UNKNOWN_SERVER_ERROR, NEVER
-"""Kafka has no code of its own for a commit that exceeds `max.message.bytes` of the offsets topic."""
-
-_COMMITTED: Final = Structure(
-    api.OffsetCommitPartition,
-    Field("partition", INT32),
-    Field("committed_offset", INT64),
-    Field("committed_leader_epoch", INT32, since=6, default=-1),
-    Field("commit_timestamp", INT64, until=1, default=-1),
-    Field("committed_metadata", STRING, nullable=0),
-)
-
-
-def _commit(asked: api.OffsetCommit, names: TopicNames, version: int) -> api.OffsetCommit:
-    """Add the name to each topic id. A deleted topic has no name and is refused by its id."""
-    if version < BY_ID:
-        return asked
-    return replace(
-        asked,
-        topics=tuple([replace(each, name=names.topic_name(each.topic_id) or "") for each in sliced_rows(asked.topics)]),
-    )
-
-
-def _committed(asked: api.OffsetCommit, response: api.OffsetCommitResponse, names: TopicNames, version: int) -> Any:
-    if version < BY_ID:
-        return response
-    pairs = zip(asked.topics, response.topics, strict=True)
-    return With(response, topics=tuple([With(told, topic_id=topic.topic_id) for topic, told in sliced(pairs)]))
-
-
-OFFSET_COMMIT: Final = Api(
-    # Kafka 4 has removed version 1. sarama 1.3x sends it by default, and reports no error if the commit fails.
-    low=1,
-    high=10,
-    flexible=8,
-    request=Structure(
-        api.OffsetCommit,
-        Field("group_id", STRING),
-        Field("generation_id", INT32),
-        Field("member_id", STRING),
-        Field("group_instance_id", STRING, since=7, nullable=7),
-        Field("retention_time_ms", INT64, since=2, until=4, default=-1),
-        rows(
-            "topics",
-            api.OffsetCommitTopic,
-            Field("name", STRING, until=9, default=""),
-            Field("topic_id", UUID, since=BY_ID, default=NO_TOPIC_ID),
-            Field("partitions", array(_COMMITTED.kind)),
-        ),
-    ),
-    response=Structure(
-        api.OffsetCommitResponse,
-        Field("throttle_time_ms", INT32, since=3),
-        rows(
-            "topics",
-            api.OffsetCommitTopicResponse,
-            Field("name", STRING, until=9),
-            Field("topic_id", UUID, since=BY_ID),
-            rows(
-                "partitions", api.OffsetCommitPartitionResponse, Field("partition", INT32), Field("error_code", ERROR)
-            ),
-        ),
-    ),
-    asks=_commit,
-    answers=_committed,
-    errors=((ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 9), OVERSIZED_COMMIT),
-)
 
 
 def _fetch(asked: dict[str, Any], names: TopicNames, version: int) -> api.OffsetFetch:

@@ -16,13 +16,13 @@ from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse
 from raftkafka.model.api.share_fetch import ShareAcknowledgeResponse, ShareFetchResponse
-from raftkafka.model.encoding.kafka_types import FlexibleReader, FlexibleWriter, Reader, Writer, copied
+from raftkafka.model.encoding.kafka_types import FlexibleWriter, Writer
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.features import KAFKA_FEATURES, METADATA_VERSION, SUPPORTED
 from raftkafka.model.ids import NodeId
 from raftkafka.record.batch_cursor import BatchCursor
 from raftkafka.wire.kafka import fetch, produce, share_fetch
-from raftkafka.wire.kafka.api import TopicNames, request_reader, response_writer
+from raftkafka.wire.kafka.api import TopicNames, body_reader, request_reader, response_writer
 from raftkafka.wire.kafka.apis import (
     API_VERSIONS,
     API_VERSIONS_HIGH,
@@ -130,7 +130,7 @@ class KafkaSession:
             request = _OF_SHARE_SESSIONS[key](cursor, version, names)
         else:
             api = APIS[key]
-            given = self._reader(frame, at, version, flexible=version >= api.flexible, factor=factor)
+            given = body_reader(frame[at:], version, version >= api.flexible, self.rows_max * factor)
             asked = request_reader(api, version)(given)
             request = api.asks(asked, names, version)
         incoming = KafkaIncoming(correlation_id, key, version, client_id, request, asked)
@@ -144,20 +144,12 @@ class KafkaSession:
         software = "", ""
         code = ErrorCode.NONE if 0 <= version <= API_VERSIONS_HIGH else ErrorCode.UNSUPPORTED_VERSION
         if code is ErrorCode.NONE and version >= HEADER_FLEXIBLE_FROM:
-            given = self._reader(frame, at, version, flexible=True)
+            given = body_reader(frame[at:], version, True, self.rows_max)
             software = given.string(), given.string()
             if not all(map(_SOFTWARE.fullmatch, software)):
                 code, software = ErrorCode.INVALID_REQUEST, ("", "")
         request = ApiVersions(client_software_name=software[0], client_software_version=software[1])
         return KafkaIncoming(correlation_id, API_VERSIONS, version, client_id, request, code)
-
-    def _reader(self, frame: memoryview, at: int, version: int, *, flexible: bool, factor: int = 1) -> Reader:
-        elements_max = self.rows_max * factor
-        if not flexible:
-            return Reader(copied(frame[at:]), version, elements_max=elements_max)
-        given = FlexibleReader(copied(frame[at:]), version, elements_max=elements_max)
-        given.end_of_structure()  # tagged fields of the header
-        return given
 
     def address(self, node_id: NodeId) -> tuple[str, int, str | None] | None:
         return self.names.address(node_id, self._listener)

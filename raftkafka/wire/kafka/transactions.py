@@ -19,7 +19,7 @@ from raftkafka.model.api.committed_offsets import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.wire.kafka.api import Api, TopicNames
-from raftkafka.wire.kafka.committed_offsets import OVERSIZED_COMMIT
+from raftkafka.wire.kafka.commit import OVERSIZED_COMMIT
 from raftkafka.wire.kafka.layout import (
     BOOL,
     ERROR,

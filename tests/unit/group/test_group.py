@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from raftkafka.group.classic import joining, restoring
-from raftkafka.group.commits import CommitPlan, plan_commit
+from raftkafka.group.commits import check_rows
 from raftkafka.group.effects import Client, GroupLimits, Now
 from raftkafka.group.group import Group
 from raftkafka.group.offsets import CommittedOffsets
@@ -21,6 +21,7 @@ from raftkafka.model.api.committed_offsets import (
     OffsetFetchTopic,
 )
 from raftkafka.model.api.group_members import JoinGroup
+from raftkafka.model.commit_table import CommitTable, table_of
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import PAUSE
 from tests.unit.group.driver import protocols
@@ -58,10 +59,12 @@ def commit(offset: int = 5, *, topic: str = "t", metadata: str | None = None, **
     return OffsetCommit(group_id="g", topics=(OffsetCommitTopic(name=topic, partitions=(row,)),), **changes)
 
 
-def planned(request: OffsetCommit, *, metadata_max_bytes: int = 4096, now: Now = NOW) -> CommitPlan:
-    return plan_commit(
-        request, lambda *_: E.NONE, topic_ids={}, metadata_max_bytes=metadata_max_bytes, now_ms=now.wall_ms
-    )
+def planned(request: OffsetCommit, *, metadata_max_bytes: int = 4096, now: Now = NOW) -> CommitTable:
+    table = table_of(request)
+    for topic in table.topics:
+        topic.partition_count = 100
+    check_rows(table, metadata_max_bytes=metadata_max_bytes, now_ms=now.wall_ms)
+    return table
 
 
 def put(group: Group, request: OffsetCommit, now: Now = NOW) -> ErrorCode:

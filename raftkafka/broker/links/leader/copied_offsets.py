@@ -7,9 +7,11 @@ has read here only moves forward.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from itertools import islice
 from typing import Any, Final
 
+from raftkafka.broker.groups.committing import outcome_of
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.offset_parts import Rows, split
 from raftkafka.broker.groups.shard import GroupShard
@@ -17,16 +19,16 @@ from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.responses.error_codes import error_of
 from raftkafka.broker.responses.pending import results_of
 from raftkafka.broker.turns import in_slices
-from raftkafka.group.commits import plan_commit
+from raftkafka.group.commits import check_rows
 from raftkafka.group.consumer.values import FIRST_EPOCH
 from raftkafka.group.group import Group
 from raftkafka.group.records import COPIED_EPOCH, CommittedOffset
 from raftkafka.group.share.membership import ShareMembership
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.api import Response
-from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetCommitPartition, OffsetCommitTopic
 from raftkafka.model.api.mirrors import CopiedGroup, CopiedOffset, CopiedTopic, CopyOffsets, CopyOffsetsResponse
 from raftkafka.model.api.share_groups import AlterShareGroupOffsets, NewStartOffset, NewStartOffsetsTopic
+from raftkafka.model.commit_table import CommitRow, CommitTable, CommitTopic
 from raftkafka.model.encoding.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import sliced, sliced_rows
@@ -99,20 +101,21 @@ class OffsetCopier:
         return code, [self._write(shard, copied, each) for each in parts]
 
     def _write(self, shard: GroupShard, copied: CopiedGroup, part: Rows[str]) -> _Write:
-        topics = [OffsetCommitTopic(name=name, partitions=tuple(map(_committed, rows))) for name, rows in part]
-        commit = OffsetCommit(group_id=copied.group_id, topics=tuple(topics))
+        table = CommitTable(group_id=copied.group_id, topics=tuple([self._topic_of(*each) for each in part]))
         # The source has accepted the metadata. Without its offset, the group would skip or repeat records.
-        plan = plan_commit(
-            commit,
-            lambda *_: ErrorCode.NONE,
-            topic_ids=self._store.image.topic_ids,
-            metadata_max_bytes=STRING_MAX_BYTES,
-            now_ms=self._clock.now_ms(),
-        )
-        encoded = shard.log.encoded(plan.records)
+        check_rows(table, metadata_max_bytes=STRING_MAX_BYTES, now_ms=self._clock.now_ms())
+        encoded = shard.log.encoded(table.records)
         for topic in copied.topics:
             self._mirror_of(topic)  # The state may have changed at a yield point.
-        return self._groups.shard_of(copied.group_id).commit(commit, plan, encoded)
+        self._groups.shard_of(copied.group_id).commit(table, encoded)
+        return outcome_of(table)
+
+    def _topic_of(self, name: str, offsets: Sequence[CopiedOffset]) -> CommitTopic:
+        """Unlike a client, a link also commits in a topic that is being restored."""
+        topic = CommitTopic(name=name, partitions=tuple(map(_committed, offsets)))
+        if (found := self._store.image.topic_by_name(name)) is not None:
+            topic.found_id, topic.partition_count = found.topic_id, len(found.partitions)
+        return topic
 
     def _reset(self, shard: GroupShard, group: Group | None, copied: CopiedGroup) -> _Outcome:
         """Move the start offsets of a share group."""
@@ -168,8 +171,8 @@ def _is_progress(own: CommittedOffset, mirror: Mirror) -> bool:
     return own.leader_epoch != COPIED_EPOCH and own.commit_timestamp_ms > mirror.taken_over_ms
 
 
-def _committed(copied: CopiedOffset) -> OffsetCommitPartition:
-    return OffsetCommitPartition(
+def _committed(copied: CopiedOffset) -> CommitRow:
+    return CommitRow(
         partition=copied.partition,
         committed_offset=copied.offset,
         committed_leader_epoch=COPIED_EPOCH,

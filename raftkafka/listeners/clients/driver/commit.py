@@ -1,5 +1,64 @@
-"""The dispatch serves this API."""
+"""OffsetCommit in the driver: it joins the codecs of both protocols to `broker.groups.committing`."""
+
+from typing import Any, Final
+
+from raftkafka.broker.groups.committing import Committing
+from raftkafka.listeners.clients.driver.server import ROUND_ROWS_MAX, Server
+from raftkafka.model.api import Response
+from raftkafka.model.api.committed_offsets import OffsetCommit
+from raftkafka.model.commit_table import CommitTable, table_of
+from raftkafka.model.context import RequestContext
+from raftkafka.model.errors import ApiError, ProtocolError
+from raftkafka.model.table import Table
+from raftkafka.ports.sender import FramePart
+
+ROUND_FRAME_MAX_BYTES: Final = 12 << 10
+"""A round cannot pause. This holds the most rows that it serves, each with a member id as its metadata."""
+
+# A server gets only the tables that it has made, which mypy cannot know.
+# mypy: disable-error-code="arg-type, assignment"
 
 
-def new_server(driver: object) -> None:
-    return None
+class CommitServer(Server):
+    def __init__(self, context: RequestContext, session: Any, committing: Committing) -> None:
+        Server.__init__(self, OffsetCommit, context, session)
+        self._committing = committing
+
+    def table_of(self, request: Any) -> Table:
+        return table_of(request)
+
+    def locate(self, table: Table) -> None:
+        self._committing.locate(table)
+
+    def serve(self, table: Table) -> bool:
+        return self._committing.serve(self.context, table)
+
+    def response_of(self, table: Table) -> Response | ApiError:
+        rows: CommitTable = table
+        return rows.failure if isinstance(rows.failure, ApiError) else rows.response()
+
+
+class KafkaCommitServer(CommitServer):
+    def __init__(self, context: RequestContext, session: Any, committing: Committing) -> None:
+        from raftkafka.wire.kafka import commit  # native clients must not load Kafka's codecs
+
+        CommitServer.__init__(self, context, session, committing)
+        self._codec = commit
+
+    def read(self, start: int, end: int, may_pause: bool) -> Table:
+        if not may_pause and end - start > ROUND_FRAME_MAX_BYTES:
+            raise ProtocolError("too large for a round")
+        assert self.view is not None
+        rows_max = self.session.rows_max if may_pause else ROUND_ROWS_MAX
+        return self._codec.read(self.view[start:end], self.session.names, rows_max)
+
+    def write(self, table: Table) -> list[FramePart] | None:
+        rows: CommitTable = table
+        if rows.failure is not None and not isinstance(rows.failure, ApiError):
+            raise rows.failure
+        return [self._codec.write(rows)]
+
+
+def new_server(driver: Any) -> Server:
+    kind = KafkaCommitServer if driver.speaks_kafka else CommitServer
+    return kind(driver.context, driver.exchange.session, driver.node.routes[OffsetCommit].committing)

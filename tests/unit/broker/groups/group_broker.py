@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+from types import SimpleNamespace
 
+from raftkafka.broker.groups.committing import Committing, outcome_of
+from raftkafka.broker.handlers.commits import CommitHandler
 from raftkafka.broker.handlers.committed_offsets import CommittedOffsetsHandler
 from raftkafka.broker.handlers.group_members import MembershipHandler
 from raftkafka.broker.handlers.groups import GroupsHandler
 from raftkafka.broker.handlers.log_starts import LogStarts
+from raftkafka.broker.responses.pending import results_of
 from raftkafka.group.records import GroupRecord, OffsetRecord, decode
 from raftkafka.metadata.commands import DeleteTopic
 from raftkafka.model.api.committed_offsets import (
@@ -19,6 +23,8 @@ from raftkafka.model.api.committed_offsets import (
 )
 from raftkafka.model.api.group_members import JoinGroup, JoinGroupProtocol, SyncGroup, SyncGroupAssignment
 from raftkafka.model.api.groups import DescribeGroups
+from raftkafka.model.api.transactions import TxnOffsetCommit
+from raftkafka.model.commit_table import table_of
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import PartitionIndex
@@ -32,6 +38,28 @@ OFFSETS = "__consumer_offsets"
 NO_LAG = lambda topic, partition, offset: None  # noqa: E731
 
 
+def committing(world, **changes) -> Committing:
+    parts = {"verifier": world.verifier, "rights": None, "holds_commit": lambda _: False} | changes
+    return Committing(coordinator=world.groups, store=world.store, clock=world.clock, **parts)
+
+
+async def commit_unverified(world, request: OffsetCommit, producer=None, *, kafka_version=-1):
+    """The response to a commit. With a `producer` (id and epoch), it is in a transaction that needs no coordinator."""
+    table = table_of(request)
+    table.kafka_version = kafka_version
+    if producer is not None:
+        table.transaction = TxnOffsetCommit(
+            transactional_id="x",
+            group_id=request.group_id,
+            producer_id=producer[0],
+            producer_epoch=producer[1],
+            topics=(),
+        )
+    verifier = SimpleNamespace(admit_at_once=lambda *_: True, dismiss=lambda *_: None)
+    committing(world, verifier=verifier).serve(CONTEXT, table)
+    return (await results_of([outcome_of(table)]))[0]
+
+
 class Broker:
     """The group handlers of the world's broker."""
 
@@ -40,9 +68,8 @@ class Broker:
         starts = LogStarts(
             node_id=world.settings.node_id, store=world.store, replicas=world.replicas, peers=world.peers
         )
-        self.offsets = CommittedOffsetsHandler(
-            coordinator=world.groups, store=world.store, verifier=world.verifier, find_starts=starts.find
-        )
+        self.offsets = CommittedOffsetsHandler(coordinator=world.groups, store=world.store, find_starts=starts.find)
+        self.commits = CommitHandler(committing(world))
         self.members = MembershipHandler(coordinator=world.groups)
         self.groups = GroupsHandler(
             node_id=world.settings.node_id,
@@ -66,7 +93,7 @@ class Broker:
     def commit(self, offset: int, *, group: str = "g", topic: str = "t", partition: int = 0, **changes):
         row = OffsetCommitPartition(partition=PartitionIndex(partition), committed_offset=offset)
         fields = {name: changes.pop(name) for name in ("topic_id",) if name in changes}
-        return self.offsets.commit(
+        return self.commits(
             CONTEXT,
             OffsetCommit(
                 group_id=group, topics=(OffsetCommitTopic(name=topic, partitions=(row,), **fields),), **changes

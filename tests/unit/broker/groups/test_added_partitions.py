@@ -24,7 +24,7 @@ from raftkafka.model.api.offsets import ListOffsetsPartitionResponse, ListOffset
 from raftkafka.model.errors import ErrorCode
 from raftkafka.record.build import encode_records
 from tests.unit.broker.groups.consumers import FOO, Coordinator
-from tests.unit.broker.groups.group_broker import CONTEXT, DAY_MS
+from tests.unit.broker.groups.group_broker import CONTEXT, DAY_MS, commit_unverified
 
 E = ErrorCode
 
@@ -153,18 +153,16 @@ async def test_the_offsets_do_not_learn_the_size_if_only_the_starts_are_refused(
 async def test_a_start_waits_for_a_transaction_in_its_partition(world, node, without_starts, commits, expected):
     await node.read(0)
     node.grow(5)
-    shard = world.groups.shard_of("g")
     rows = (OffsetCommitPartition(partition=4, committed_offset=9),)
     request = OffsetCommit(group_id="g", topics=(OffsetCommitTopic(name="foo", partitions=rows),))
-    plan = world.groups.plan_commit(request, lambda *_: E.NONE)
     node.partition.log.producers.allow(7, 0)
-    await shard.commit(request, plan, shard.log.encoded(plan.records), (7, 0))
+    await commit_unverified(world, request, (7, 0))
     without_starts.undo()
     await world.groups.expire_offsets()
     await asyncio.sleep(0.1)
     (row,) = (await node.fetched(4, require_stable=True)).topics[0].partitions
     assert row.error_code is E.UNSTABLE_OFFSET_COMMIT
-    shard.transaction_ended(7, commits=commits)
+    world.groups.shard_of("g").transaction_ended(7, commits=commits)
     assert await node.positions(4) == {4: expected}
 
 

@@ -195,7 +195,7 @@ async def test_a_commit_needs_an_epoch_since_the_partitions_last_grant(node):
     both = OffsetCommit(
         group_id="g", member_id="a", generation_id=before, topics=(OffsetCommitTopic(name="foo", partitions=rows),)
     )
-    [refused] = node.offsets.commit(CONTEXT, both).topics
+    [refused] = node.commits(CONTEXT, both).topics
     assert [each.error_code for each in refused.partitions] == [E.STALE_MEMBER_EPOCH] * 2
     assert await a.commit(gained) is E.NONE
     assert await a.commit(kept, a.epoch + 1) is E.STALE_MEMBER_EPOCH

@@ -34,7 +34,7 @@ from raftkafka.ports.probe import GROUP_ID_MAX_CHARS
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import HEADER_BYTES, stamp
 from raftkafka.settings.values import FlushPolicy
-from tests.unit.broker.groups.group_broker import CONTEXT, DAY_MS, NO_LAG, OFFSETS, Broker, E
+from tests.unit.broker.groups.group_broker import CONTEXT, DAY_MS, NO_LAG, OFFSETS, Broker, E, commit_unverified
 
 
 @pytest.fixture
@@ -98,7 +98,7 @@ async def test_partitions_that_do_not_exist_are_refused_and_the_others_committed
             OffsetCommitTopic(name="u", topic_id=TopicId(bytes(15) + b"x"), partitions=rows),
         ),
     )
-    answer = await broker.offsets.commit(CONTEXT, request)
+    answer = await broker.commits(CONTEXT, request)
     assert [[each.error_code for each in topic.partitions] for topic in answer.topics] == [
         [E.UNKNOWN_TOPIC_OR_PARTITION, E.UNKNOWN_TOPIC_OR_PARTITION],
         [E.UNKNOWN_TOPIC_OR_PARTITION, E.NONE],
@@ -131,7 +131,7 @@ async def test_what_does_not_fit_a_batch_is_refused(world, broker):
         for _ in range(400)
     )
     request = OffsetCommit(group_id="g", topics=(OffsetCommitTopic(name="t", partitions=rows),))
-    answer = await broker.offsets.commit(CONTEXT, request)
+    answer = broker.commits(CONTEXT, request)
     assert {each.error_code for each in answer.topics[0].partitions} == {E.INVALID_COMMIT_OFFSET_SIZE}
 
 
@@ -169,11 +169,9 @@ async def test_nothing_is_served_before_everything_is_committed_and_read(world, 
 async def test_a_marker_that_comes_while_groups_are_read_ends_the_transaction(world, pair, monkeypatch):
     producer = ProducerId(7), 0
     pair.partition.log.producers.allow(*producer)
-    shard = world.groups.shard_of("g")
     topics = (OffsetCommitTopic(name="t", partitions=(OffsetCommitPartition(partition=0, committed_offset=5),)),)
     request = OffsetCommit(group_id="g", topics=topics)
-    plan = world.groups.plan_commit(request, lambda *_: E.NONE)
-    await shard.commit(request, plan, shard.log.encoded(plan.records), producer)
+    await commit_unverified(world, request, producer)
     assert pair.shown() == {}
     load, may_end = CoordinatorLog.load, asyncio.Event()
 
@@ -560,9 +558,7 @@ async def test_an_answer_does_not_grow_with_how_often_a_group_is_named(broker):
 async def test_an_answer_does_not_grow_with_how_often_an_offset_is_asked_for(broker):
     metadata = "m" * 4_096
     row = OffsetCommitPartition(partition=PartitionIndex(0), committed_offset=5, committed_metadata=metadata)
-    await broker.offsets.commit(
-        CONTEXT, OffsetCommit(group_id="g", topics=(OffsetCommitTopic(name="t", partitions=(row,)),))
-    )
+    await broker.commits(CONTEXT, OffsetCommit(group_id="g", topics=(OffsetCommitTopic(name="t", partitions=(row,)),)))
 
     def asked(rows: int, times: int):
         topics = (OffsetFetchTopic(name="t", partitions=(PartitionIndex(0),) * rows),)

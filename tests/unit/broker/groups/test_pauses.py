@@ -49,7 +49,7 @@ async def answered(handler, request):
 def commit_wide(broker: Broker, offset: int):
     rows = tuple(OffsetCommitPartition(partition=each, committed_offset=offset) for each in range(WIDTH))
     request = OffsetCommit(group_id="g", topics=(OffsetCommitTopic(name="wide", partitions=rows),))
-    return asyncio.ensure_future(answered(broker.offsets.commit, request))
+    return asyncio.ensure_future(answered(broker.commits, request))
 
 
 def codes(answer) -> set[ErrorCode]:

@@ -31,6 +31,7 @@ from raftkafka.model.api.share_groups import ShareGroupHeartbeat
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from tests.unit.broker.coordinators.scripted import settled
 from tests.unit.broker.groups.consumers import FOO, Classic, Consumer, Coordinator, joined
+from tests.unit.broker.groups.group_broker import commit_unverified
 from tests.unit.group.pauses import at_first_pause
 
 E = ErrorCode
@@ -55,16 +56,13 @@ class Node(Coordinator):
         beat = await self.ask(self.members.heartbeat, Heartbeat(**member))
         return {synced.error_code, beat.error_code, left.members[0].error_code}
 
-    async def shard_commit(self, *, producer=None, rows=1, options=None, **fields):
+    async def shard_commit(self, *, producer=None, rows=1, kafka_version=-1, **fields):
         """The error codes of a commit to `foo` that needs no verification."""
         partitions = (OffsetCommitPartition(partition=0, committed_offset=5),) * rows
         request = OffsetCommit(group_id="g", topics=(OffsetCommitTopic(name="foo", partitions=partitions),), **fields)
-        plan, shard = self.world.groups.plan_commit(request, lambda *_: E.NONE), self.shard
         if producer:
             self.partition.log.producers.allow(*producer)
-        answer = await self.ask(
-            lambda *_: shard.commit(request, plan, shard.log.encoded(plan.records), producer, **options or {}), request
-        )
+        answer = await commit_unverified(self.world, request, producer, kafka_version=kafka_version)
         return [each.error_code for each in answer.topics[0].partitions]
 
 
@@ -202,7 +200,7 @@ async def test_a_commit_without_a_member_needs_a_transaction_while_the_group_has
 async def test_a_member_of_a_consumer_group_commits_and_fetches_with_its_epoch(node):
     (consumer,) = await joined(node, "a")
     member = {"member_id": "a", "generation_id": consumer.epoch}
-    assert await node.shard_commit(**member, options={"knows_epochs": False}) == [E.UNSUPPORTED_VERSION]
+    assert await node.shard_commit(**member, kafka_version=8) == [E.UNSUPPORTED_VERSION]
     assert await node.shard_commit(**member) == [E.NONE]
     for epoch, code, topics in [(consumer.epoch, E.NONE, 1), (consumer.epoch + 1, E.STALE_MEMBER_EPOCH, 0)]:
         answer = node.shard.fetch(OffsetFetchGroup(group_id="g", member_id="a", member_epoch=epoch))

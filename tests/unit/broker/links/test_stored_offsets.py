@@ -18,6 +18,7 @@ from raftkafka.model.api.share_groups import ShareGroupHeartbeat
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.share import snapshot
+from tests.unit.broker.groups.group_broker import commit_unverified
 from tests.unit.broker.links.standby import Standby
 
 NONE, IN_USE = ErrorCode.NONE, ErrorCode.NON_EMPTY_GROUP
@@ -68,8 +69,7 @@ class Coordinating:
         """As a client here, in partition 0."""
         rows = (OffsetCommitPartition(partition=0, committed_offset=offset),)
         request = OffsetCommit(group_id="g", topics=(OffsetCommitTopic(name="orders", partitions=rows),))
-        plan = self.world.groups.plan_commit(request, lambda *_: NONE)
-        await results_of([self.shard.commit(request, plan, self.shard.log.encoded(plan.records))])
+        await commit_unverified(self.world, request)
 
     async def share_heartbeat(self, epoch):
         fields = {"group_id": "g", "member_id": "m", "member_epoch": epoch, "subscribed_topic_names": ("orders",)}
