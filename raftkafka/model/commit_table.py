@@ -42,7 +42,7 @@ class Stage(IntEnum):
     """The row has a record, and shares the outcome of the append."""
 
 
-@dataclass(slots=True, kw_only=True, eq=False)
+@dataclass(slots=True, kw_only=True)
 class CommitRow:
     """The offset for one partition, and what has become of it."""
 
@@ -55,7 +55,7 @@ class CommitRow:
     error_code: ErrorCode = _NONE
 
 
-@dataclass(slots=True, kw_only=True, eq=False)
+@dataclass(slots=True, kw_only=True)
 class CommitTopic:
     """The rows of one topic. `topic_id` is the id that the client has sent, if any."""
 
@@ -78,7 +78,7 @@ class CommitTopic:
             row.stage, row.error_code = Stage.DENIED, code
 
 
-@dataclass(slots=True, kw_only=True, eq=False)
+@dataclass(slots=True, kw_only=True)
 class CommitTable(Table):
     """The fields up to `retention_time_ms` are those of `OffsetCommit`."""
 

@@ -3,22 +3,26 @@
 from __future__ import annotations
 
 import dataclasses
-from functools import cache
+from functools import cache, partial
 from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.authorization.changes import ChangeRights
+from raftkafka.broker.authorization.commits import CommitRights
 from raftkafka.broker.authorization.dispatch import AuthorizedDispatch
+from raftkafka.broker.authorization.permits import Permits
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.command_codec import encode
 from raftkafka.metadata.commands import CreateTopic, InitializeCluster, RegisterBroker, UnfenceBroker
+from raftkafka.model import commit_table
 from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api import response_of
 from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
 from raftkafka.model.api.cluster import Metadata, TopicMetadata
-from raftkafka.model.api.committed_offsets import OffsetFetch, OffsetFetchGroupResponse
+from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetFetch, OffsetFetchGroupResponse
 from raftkafka.model.api.share_groups import DescribedShareOffsetsGroup, DescribeShareGroupOffsets
+from raftkafka.model.api.transactions import TxnOffsetCommit
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import SUPPORTED
@@ -104,13 +108,29 @@ def _answer(request):
     return bare(kind, error_code=ErrorCode.NONE) if "error_code" in kind.__dataclass_fields__ else bare(kind)
 
 
+def _in_handler(node, context, request):
+    """The handlers of the APIs that are served as tables check the rights themselves."""
+    if isinstance(request, OffsetCommit | TxnOffsetCommit):
+        return _admit_commit(node, context, request)
+    return node.handle(request)
+
+
+def _admit_commit(node, context, request):
+    table = commit_table.table_of(request)
+    if CommitRights(node.permits, node.authorizer.store).admit(context, table):
+        left = [asked for asked, topic in zip(request.topics, table.topics, strict=True) if not topic.is_denied]
+        node.handle(dataclasses.replace(request, topics=tuple(left)))
+    return response_of(type(request))(topics=table.response().topics)
+
+
 @cache
 def _guards(rights, **changed):
     settings = dataclasses.replace(SETTINGS, **changed) if changed else SETTINGS
     authorizer, node = NotingAuthorizer(rights), SimpleNamespace()
     node.authorizer, node.controller = authorizer, ChangeRights(authorizer=authorizer, settings=settings)
+    node.permits = Permits(authorizer=authorizer, store=authorizer.store, settings=settings, is_current=lambda: True)
     node.broker = AuthorizedDispatch(
-        lambda context, request: node.handle(request),
+        partial(_in_handler, node),
         routes={},
         authorizer=authorizer,
         store=authorizer.store,

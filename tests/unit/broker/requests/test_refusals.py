@@ -38,7 +38,7 @@ IN_THE_RESPONSE |= {"AlterTiers", "AlterZkSession", "ChangeZnodes", "TouchZkSess
 FOR_NODES = IN_THE_RESPONSE | {"Envelope", "ExchangeShareState", "CallShareMembers", "DescribeMirrors", "CopyOffsets"}
 FOR_NODES |= {"CutLogs", "SaveLogs", "FillLogs", "RestoreGroups", "DeliverScheduled"}
 NOT_REFUSED_HERE = {"Fetch", "DescribeCluster", "DescribeDelegationToken", "AskRegistry", "CreateTopics"}
-NOT_REFUSED_HERE |= {"ListGroups", "ListTransactions"}
+NOT_REFUSED_HERE |= {"ListGroups", "ListTransactions", "Produce", "OffsetCommit", "TxnOffsetCommit"}
 """These need no right, are checked by their handlers, or only hide a part of their response."""
 
 
