@@ -21,7 +21,7 @@ from raftkafka.ports.disk import Disk, File
 FILE_NAME: Final = "schedule.scratch"
 _WRITE_BYTES: Final = 256 << 10
 
-_log = logging.getLogger(__name__)
+_log = logging.getLogger("raftkafka.broker.schedules.scratch")
 
 
 class Extent(NamedTuple):
