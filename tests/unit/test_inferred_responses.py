@@ -1,6 +1,6 @@
 """No call names the class of its response: the request declares it, and mypy infers it.
 
-The rule holds from layer 3 up. The layers below do no I/O, so they send nothing: they declare the messages and encode them.
+Pure code is exempt. It does no I/O, so it sends nothing: it declares the messages and encodes them.
 A plain `isinstance` is allowed everywhere, because it tells a response from an error or from a pending one.
 """
 
@@ -18,7 +18,7 @@ from raftkafka.model.api import requests, response_of
 
 PACKAGE = Path(raftkafka.__file__).parent
 RESPONSES = frozenset(response_of(each).__name__ for each in requests().values())
-FIRST_SENDING_LAYER = 3
+PURE = ("group/", "metadata/", "model/", "ports/", "share/", "transaction/", "wire/")
 TAKE_TYPES = ("isinstance", "TypeVar")
 
 
@@ -52,15 +52,13 @@ def names_response(node: ast.AST) -> bool:
 
 
 def offending_lines(source: str) -> list[int]:
-    tree = ast.parse(source)
-    layer = re.search(r"\bLayer\s+(\d)", ast.get_docstring(tree) or "")
-    if layer is not None and int(layer[1]) < FIRST_SENDING_LAYER:
-        return []
-    return sorted(node.lineno for node in ast.walk(tree) if names_response(node))
+    return sorted(node.lineno for node in ast.walk(ast.parse(source)) if names_response(node))
 
 
 def offences() -> Iterator[str]:
     for path in sorted(PACKAGE.rglob("*.py")):
+        if path.relative_to(PACKAGE).as_posix().startswith(PURE):
+            continue
         source = path.read_text(encoding="utf-8")
         if not RESPONSES.isdisjoint(re.findall(r"\w+Response\b", source)):  # Parsing every file would take seconds.
             yield from [f"{path.relative_to(PACKAGE)}:{line}" for line in offending_lines(source)]
@@ -82,9 +80,8 @@ def test_no_call_of_the_package_names_its_response():
         "if not isinstance(answer, MetadataResponse) or not answer.topics: raise ProtocolError",
     ],
 )
-def test_a_named_response_is_found_only_in_a_layer_that_sends(line):
-    assert offending_lines(f'"""Layer 3."""\n{line}') == [2]
-    assert offending_lines(f'"""Layer 2."""\n{line}') == []
+def test_a_named_response_is_found(line):
+    assert offending_lines(line) == [1]
 
 
 @pytest.mark.parametrize(
@@ -96,4 +93,4 @@ def test_a_named_response_is_found_only_in_a_layer_that_sends(line):
     ],
 )
 def test_a_response_may_be_built_annotated_and_told_from_other_values(line):
-    assert offending_lines(f'"""Layer 3."""\n{line}') == []
+    assert offending_lines(line) == []
