@@ -20,7 +20,6 @@ from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.jobs.housekeeping import Housekeeping
 from raftkafka.broker.jobs.problems import Problems, node_problems
-from raftkafka.broker.links.leader.copiers import Copiers
 from raftkafka.broker.logs.hangs import HangWatch
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.controller_channel import ControllerChannel
@@ -32,6 +31,7 @@ from raftkafka.broker.replication.fetcher import Fetchers
 from raftkafka.broker.replication.isr import IsrProposer
 from raftkafka.broker.replication.reconciler import Reconciler
 from raftkafka.broker.requests.readiness import Readiness
+from raftkafka.broker.requests.services import LinkCopiers
 from raftkafka.broker.schedules.statistics import ScheduleStatisticsReader
 from raftkafka.broker.schedules.table import Schedules
 from raftkafka.broker.shares.shares import Shares
@@ -96,7 +96,7 @@ class Parts:
     groups: GroupCoordinator
     shares: Shares
     schedules: Schedules
-    copiers: Copiers
+    copiers: LinkCopiers
     object_store: StoreService | None
     tiering: Tiering | None
     backup: BackupPart

@@ -84,7 +84,7 @@ PARTS = with_pytest(
         _feature(
             "links",
             "links",
-            "broker/links broker/handlers/links.py cli/commands/link capture client/source operations/rollback",
+            "broker/links cli/commands/link capture client/source operations/rollback",
         ),
         _feature(
             "shares",
@@ -96,9 +96,7 @@ PARTS = with_pytest(
         _feature(
             "schedules", "schedules", "schedule broker/schedules broker/handlers/schedules.py cli/commands/schedule"
         ),
-        _feature(
-            "schemas", "schemas", "schemas registry broker/schemas broker/handlers/schemas.py cli/commands/schema"
-        ),
+        _feature("schemas", "schemas", "schemas registry broker/schemas cli/commands/schema"),
         _feature("zookeeper", "zookeeper", "broker/zookeeper listeners/zookeeper metadata/znodes"),
         _feature(
             "connections",

@@ -11,7 +11,6 @@ from raftkafka.broker.controller.controller import Controller
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.fetch.throttle import ReplicaThrottles
 from raftkafka.broker.groups.coordinator import GroupCoordinator
-from raftkafka.broker.links.leader.copiers import Copiers
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.file_watch import FileWatch
@@ -26,6 +25,7 @@ from raftkafka.broker.transactions.producer_ids import ProducerIds
 from raftkafka.broker.transactions.verifying import Verifier
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.backup_steps import BackupStep
+from raftkafka.model.api.mirrors import DescribeMirrors, DescribeMirrorsResponse
 from raftkafka.model.api.registry import AskRegistry, AskRegistryResponse
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.context import RequestContext
@@ -44,6 +44,14 @@ Routes = Mapping[type[Request], Handler]
 """Handlers by the class of their request. The routing table turns a coroutine or a future into a `Pending` response."""
 
 __all__ = ["Handler", "Outcome", "Routes", "Services"]
+
+
+class LinkCopiers(Protocol):
+    """Implemented by `links.leader.copiers.Copiers`."""
+
+    async def describe(self, request: DescribeMirrors) -> DescribeMirrorsResponse: ...
+
+    def stop(self) -> None: ...
 
 
 class TierReport(Protocol):
@@ -67,7 +75,7 @@ class Services:
     groups: GroupCoordinator
     shares: Shares
     schedules: Schedules
-    copiers: Copiers
+    copiers: LinkCopiers
     fetch_memory: FetchMemory
     transactions: TransactionCoordinator
     verifier: Verifier

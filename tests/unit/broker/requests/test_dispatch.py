@@ -8,7 +8,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.handlers import all_routes
 from raftkafka.broker.requests.client_quotas import ClientQuotas
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.requests.services import Services
@@ -22,6 +21,7 @@ from raftkafka.model.api.sasl import SaslAuthenticate, SaslHandshake
 from raftkafka.model.api.share_fetch import ShareFetchPartitionResponse, ShareFetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, InvariantViolationError
+from raftkafka.node.parts.routes import build_routes
 
 OF_THE_CONNECTION = {ApiVersions, SaslHandshake, SaslAuthenticate}
 CONTEXT = RequestContext(listener="PLAINTEXT", client_address="test")
@@ -66,7 +66,9 @@ async def dispatch(world, services) -> Dispatch:
     quotas = ClientQuotas(
         store=world.store, probe=world.probe, now=asyncio.get_running_loop().time, window_num=11, window_size_s=1
     )
-    return Dispatch(all_routes(services), client_quotas=quotas, probe=world.probe, now=asyncio.get_running_loop().time)
+    return Dispatch(
+        build_routes(services), client_quotas=quotas, probe=world.probe, now=asyncio.get_running_loop().time
+    )
 
 
 async def test_every_api_but_the_connections_own_is_served(dispatch):
@@ -102,7 +104,7 @@ def test_an_answer_whose_topics_only_group_partitions_stands_for_the_first_error
 
 async def test_every_api_has_a_handler(services):
     served = {each for each in requests().values() if each.facts.served_by is not ServedBy.CONNECTION}
-    missing = served - all_routes(services).keys()
+    missing = served - build_routes(services).keys()
     assert not missing, "these need a handler in the `routes` of a module in broker/handlers/"
 
 
