@@ -99,7 +99,7 @@ def _check_repeated(view: memoryview, incoming: Incoming) -> None:
     """Check that a session that caches requests decodes this one as a new session does."""
     if incoming.api_key <= 1:
         [again] = _WELL_READ.receive(view, limit=1).requests
-        assert (again.request, again.asked) == (incoming.request, incoming.asked)  # type: ignore[attr-defined]
+        assert again.request == incoming.request
 
 
 def _measured(received: bytes, counts: Counter[str]) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import uuid
+from types import SimpleNamespace
 
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.turns import turns
@@ -20,6 +21,9 @@ from tests.support.partitions.random_batches import NOW_MS
 from tests.support.protocol.kafka_frames import Names, framed
 from tests.support.protocol.kafka_messages import REQUESTS, built, response_class
 
+WAYS = ("round", "job", "observed")
+"""Where a frame is offered first: to a round, to the connection's job, or to the dispatch, as for an observer."""
+
 
 class Orders(Names):
     def topic_id(self, name):
@@ -32,7 +36,12 @@ class Orders(Names):
 class Client(NullProbe):
     """A connection to a node of leading_node.py, without a socket. It is also the transport and the probe."""
 
-    def __init__(self, node, *, observers=(), **network):
+    way = None
+    """One of `WAYS`, unless a subclass sends another API."""
+
+    def __init__(self, node, *, way="round", beside=None, **network):
+        """It shares the server, and so the round, of the client `beside`."""
+        self.way = way
         self.node, self.written, self.is_closed = node, b"", False
         self.received, self.counted, self.dispatched = 0, [], 0
         self.has_started = True
@@ -42,7 +51,7 @@ class Client(NullProbe):
             now_ms=lambda: NOW_MS,
             has_lease=lambda: node.has_lease,
             has_started=lambda: self.has_started,
-            observers=observers,
+            observers=(SimpleNamespace(wants=lambda context, api: True),) * (way == "observed"),
         )
         self.server = BrokerServer(
             listener=Listener(name="PLAINTEXT", host="127.0.0.1", port=0),
@@ -54,6 +63,7 @@ class Client(NullProbe):
             names=Orders(),
             driven=driven,
         )
+        self.server = beside.server if beside else self.server
         self.connection = ServerConnection(self.server._connection_context)
         self.connection.connection_made(self)
 
@@ -61,7 +71,9 @@ class Client(NullProbe):
     async def connect(cls, node, **options):
         client = cls(node, **options)
         await client.send(bytes(framed(built(REQUESTS[18], 0))))
-        client.written = b""
+        if client.way is not None:
+            await client.send(frame())  # the job serves the first frame of an API
+        client.written, client.received, client.counted, client.dispatched = b"", 0, [], 0
         return client
 
     def produce(self, context, request):
@@ -71,6 +83,8 @@ class Client(NullProbe):
     async def send(self, *frames):
         content = b"".join(frames)
         while content and not self.is_closed:
+            if self.way == "job":
+                self.connection._driver.stop_rounds()
             buffer = self.connection.get_buffer(-1)
             count = min(len(buffer), len(content))
             buffer[:count], content = content[:count], content[count:]
@@ -93,19 +107,21 @@ class Client(NullProbe):
             or (connection._exchange._appending is not None and self.node.coordinator.is_local)
         )
 
+    @property
+    def context(self):
+        return self.connection._context
+
     def rows(self, version=9):
         """The codes and offsets of each response since the last call."""
+        return [[(row.error_code, row.base_offset) for row in rows_of(each)] for each in self.responses(version)]
+
+    def responses(self, version=9):
         found = []
         while self.written:
             size = 4 + int.from_bytes(self.written[:4])
-            response = response_class(REQUESTS[0]).decode(self.written[4:size], version=version, header=True)
-            rows = [each for topic in response.responses for each in topic.partition_responses]
-            found.append([(each.error_code, each.base_offset) for each in rows])
+            found.append(response_class(REQUESTS[0]).decode(self.written[4:size], version=version, header=True))
             self.written = self.written[size:]
         return found
-
-    def state(self):
-        return self.written, self.is_closed, self.received, sorted(self.counted), self.node.state()
 
     def kafka_request(self, api, count):
         self.received += count
@@ -130,6 +146,10 @@ class Client(NullProbe):
 
     abort = close
     set_write_buffer_limits = pause_reading = resume_reading = get_write_buffer_size = lambda *_, **__: 0
+
+
+def rows_of(response):
+    return [each for topic in response.responses for each in topic.partition_responses]
 
 
 def frame(*topics, version=9, acks=-1, timeout_ms=60_000, name="orders", **fields):

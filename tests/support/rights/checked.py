@@ -21,12 +21,15 @@ from raftkafka.model.api import response_of
 from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
 from raftkafka.model.api.cluster import Metadata, TopicMetadata
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetFetch, OffsetFetchGroupResponse
+from raftkafka.model.api.produce import Produce
 from raftkafka.model.api.share_groups import DescribedShareOffsetsGroup, DescribeShareGroupOffsets
 from raftkafka.model.api.transactions import TxnOffsetCommit
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.features import SUPPORTED
 from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.record import produce_table
+from raftkafka.record.framing import has_transactional_batch
 from raftkafka.settings.values import AuthorizerSettings, Settings
 from tests.support.rights.api_table import TOPICS, id_of
 from tests.support.rights.grants import Right
@@ -112,7 +115,18 @@ def _in_handler(node, context, request):
     """The handlers of the APIs that are served as tables check the rights themselves."""
     if isinstance(request, OffsetCommit | TxnOffsetCommit):
         return _admit_commit(node, context, request)
+    if isinstance(request, Produce):
+        return _admit_produce(node, context, request)
     return node.handle(request)
+
+
+def _admit_produce(node, context, request):
+    table = produce_table.table_of(request)
+    table.has_transactional = any(has_transactional_batch(row.batch, row.start, row.end) for row in table.rows)
+    assert node.permits.admit_produce(context, table)
+    if left := [sent for sent, row in zip(request.partitions, table.rows, strict=True) if row.refusal is None]:
+        node.handle(dataclasses.replace(request, partitions=tuple(left)))
+    return table.response()
 
 
 def _admit_commit(node, context, request):

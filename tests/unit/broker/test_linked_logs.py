@@ -21,7 +21,7 @@ async def stop(world) -> None:
 async def start(world):
     world.logs = world.open_log_dirs()
     world.replicas = ReplicaTable()
-    world.produce._find = world.replicas.find
+    world.produce = world.make_produce()
     world.reconciler = world.make_reconciler()
     world.run()
 

@@ -22,11 +22,11 @@ def test_only_the_own_time_counts(own_s, others_s, is_throttled):
     quotas = ClientQuotas(store=store, probe=NullProbe(), now=lambda: sum(spent), window_num=11, window_size_s=1.0)
     context = RequestContext(listener="PLAINTEXT", client_address="test", client_id="app")
 
-    def work():
+    def work(_):
         pause()
         spent.append(own_s)
 
     sliced = contextvars.copy_context()
     sliced.run(PAUSE.set, lambda: spent.append(others_s))
-    sliced.run(quotas.timed, context, work)
+    sliced.run(quotas.timed, context, work, None)
     assert (spent, context.throttled_s > 0) == ([others_s, own_s], is_throttled)

@@ -10,7 +10,6 @@ import pytest
 from raftkafka.broker.authorization.authorizer import Latched
 from raftkafka.broker.authorization.dispatch import METADATA_WAIT_S, AuthorizedDispatch
 from raftkafka.model.api.cluster import ApiVersions, ApiVersionsResponse, DescribeQuorum
-from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 
@@ -62,9 +61,3 @@ async def test_super_users_do_not_wait() -> None:
     with pytest.raises(ApiError) as refused:  # this world's ACLs arrive later
         World().dispatch(root, DescribeQuorum())
     assert refused.value.code is ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-
-
-async def test_producers_look_for_another_leader() -> None:
-    with pytest.raises(ApiError) as refused:
-        World().dispatch(CLIENT, Produce(acks=1, timeout_ms=1, partitions=()))
-    assert refused.value.code is ErrorCode.NOT_LEADER_OR_FOLLOWER

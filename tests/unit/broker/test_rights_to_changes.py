@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import struct
 from dataclasses import replace
 
 import pytest
@@ -24,7 +23,6 @@ from raftkafka.model.api.delete_records import DeleteRecords, DeleteRecordsParti
 from raftkafka.model.api.envelope import Envelope
 from raftkafka.model.api.fetch import Fetch, FetchPartition
 from raftkafka.model.api.log_dirs import DescribeLogDirs
-from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.api.topics import CreateTopics, DeleteTopics, NewTopic, TopicToDelete
 from raftkafka.model.api.transactions import (
     AddPartitionsToTxn,
@@ -50,11 +48,6 @@ CREATE = CreateTopics(topics=(NewTopic(name="orders", num_partitions=1, replicat
 DELETE = DeleteTopics(topics=(TopicToDelete(name="orders"),))
 UNKNOWN_ID = b"?" * 16
 PASSED = "passed to the handler"
-
-
-def header(attributes, magic=2):
-    """The start of a batch, with a length that ends it there."""
-    return struct.pack(">qi4xb4xh4x", 0, 15, magic, attributes)
 
 
 def acl(operation, name="orders", kind=Kind.TOPIC):
@@ -180,44 +173,6 @@ async def test_a_controller_without_an_authorizer_leaves_the_check_to_the_broker
 async def test_an_unknown_id_reaches_no_handler(secured):
     row = DeleteRecordsPartition(topic_id=UNKNOWN_ID, partition=0, offset=0)
     assert codes(secured.checked(DeleteRecords(partitions=(row,))).partitions) == [E.UNKNOWN_TOPIC_ID]
-
-
-@pytest.mark.parametrize(
-    ("transactional_id", "attributes", "passed_with"),
-    [("mine", 16, "mine"), ("other", 0, None), (None, 0, None), ("other", 16, "refused"), (None, 16, "refused")],
-)
-async def test_a_transactional_batch_needs_the_right_to_its_id(secured, transactional_id, attributes, passed_with):
-    topic_id = secured.create("orders", 1).topic_id
-    secured.allow(acl(Op.WRITE), acl(Op.WRITE, "mine", Kind.TRANSACTIONAL_ID))
-    rows = [
-        ProducePartition(topic_id=topic_id, partition=0, records=memoryview(header(each))) for each in (0, attributes)
-    ]
-    request = Produce(acks=1, timeout_ms=1, partitions=tuple(rows), transactional_id=transactional_id)
-    outcome = secured.checked(request, lambda context, request: request)
-    if passed_with != "refused":
-        assert outcome == replace(request, transactional_id=passed_with)
-        return
-    assert codes(outcome.partitions) == [E.TRANSACTIONAL_ID_AUTHORIZATION_FAILED] * 2
-    context = replace(ANN)
-    assert secured.checked(replace(request, acks=0), context=context) is None
-    assert context.unanswered is E.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-
-
-async def test_a_transactional_batch_behind_an_ordinary_one_is_refused_and_audited(secured, caplog):
-    caplog.set_level(logging.INFO, "raftkafka.audit")
-    topic_id = secured.create("orders", 1).topic_id
-    secured.allow(acl(Op.WRITE))
-
-    def produced(records):
-        row = ProducePartition(topic_id=topic_id, partition=0, records=memoryview(records))
-        return secured.checked(Produce(acks=1, timeout_ms=1, partitions=(row,), transactional_id="other"))
-
-    # In an older format the byte of the flag belongs to the timestamp. The handler refuses such a message.
-    assert produced(header(0) * 2) == produced(header(16, magic=1)) == PASSED
-    assert not caplog.records
-    assert codes(produced(header(0) + header(16)).partitions) == [E.TRANSACTIONAL_ID_AUTHORIZATION_FAILED]
-    [line] = caplog.messages
-    assert '"other"' in line
 
 
 async def test_a_transaction_shows_only_visible_topics(secured):

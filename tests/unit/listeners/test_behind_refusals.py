@@ -1,4 +1,4 @@
-"""The batches in flight behind a passing refusal get its error, on the plain and on the general way (I8)."""
+"""The batches in flight behind a passing refusal get its error (I8)."""
 
 import errno
 from dataclasses import replace
@@ -11,7 +11,7 @@ from raftkafka.model import refused_batches
 from raftkafka.model.errors import ErrorCode
 from raftkafka.record.build import encode_values
 from tests.support.partitions.leading_node import files_up_to, lead, next_state, row, running
-from tests.support.partitions.produce_frames import Client, Orders, frame
+from tests.support.partitions.produce_frames import WAYS, Client, Orders, frame
 from tests.support.partitions.random_batches import NOW_MS
 
 E = ErrorCode
@@ -30,10 +30,10 @@ async def codes(client, *batches, partition=0, acks=-1, **numbers):
     return [code for [(code, _)] in client.rows()]
 
 
-@pytest.fixture(params=[True, False], ids=["plain", "general"])
+@pytest.fixture(params=WAYS)
 async def client(request):
     async with running(2) as node:
-        yield await Client.connect(node, takes_frames=request.param)
+        yield await Client.connect(node, way=request.param)
 
 
 async def full_disk(client, *batches, **numbers):
@@ -96,7 +96,7 @@ async def test_no_batch_overtakes_a_producers_first(client, fault, producer):
 
 
 async def test_no_batch_overtakes_one_for_a_topic_that_the_node_did_not_know(client):
-    with patch.object(Orders, "topic_id", return_value=None), patch.dict(client.image.topic_ids, clear=True):
+    with patch.object(Orders, "topic_id", return_value=None):
         assert await codes(client, 0) == [E.UNKNOWN_TOPIC_OR_PARTITION]
     assert all(E(code).retriable for code in await codes(client, 1))
     assert await codes(client, 0, 1) == [E.NONE] * 2
@@ -126,7 +126,7 @@ async def test_a_damaged_batch_does_not_cost_the_next_one(client):
 async def test_no_batch_is_behind_one_that_claims_no_records(client):
     empty = numbered(0)
     empty[23:27] = (-1).to_bytes(4, signed=True)  # the last offset delta
-    with patch.object(Orders, "topic_id", return_value=None), patch.dict(client.image.topic_ids, clear=True):
+    with patch.object(Orders, "topic_id", return_value=None):
         await client.send(frame([(0, empty)]))
         assert client.rows() == [[(E.UNKNOWN_TOPIC_OR_PARTITION, -1)]]
     assert await codes(client, 0) == [E.NONE]

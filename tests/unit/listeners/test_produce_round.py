@@ -1,26 +1,22 @@
 """Producers that are served together keep the order, the limits and the isolation of their own connections."""
 
 import asyncio
-from types import SimpleNamespace
 
 import pytest
-from raftkafka.listeners.clients.plain import produce as plain_produce
-from raftkafka.listeners.clients.plain.round import REST_MAX_S
 
 from raftkafka.broker.turns import OF_LOOPS, TURN_S, Turns
 from raftkafka.settings.values import FlushPolicy
-from tests.support.partitions.leading_node import REFUSALS, running
+from tests.support.partitions.leading_node import running
 from tests.support.partitions.produce_frames import Client, frame, plain
-
-pytestmark = pytest.mark.skipif(not plain_produce.is_available(), reason="the shortcut is not compiled")
 
 
 async def producers(node, count, **options):
-    clients = [await Client.connect(node, **options) for _ in range(count)]
+    clients = [await Client.connect(node, **options)]
+    clients += [await Client.connect(node, beside=clients[0]) for _ in range(count - 1)]
     for each in clients:
         await each.send(frame(plain(0)))
-        assert each.connection._plain.round is not None
-        each.connection._plain.round, each.written = clients[0].connection._plain.round, b""
+        each.written = b""
+        assert each.connection._driver.round is not None
     return clients
 
 
@@ -38,21 +34,6 @@ async def test_a_round_answers_all_producers_without_their_jobs():
         assert not any(each.connection._job.function for each in clients)
         await asyncio.sleep(0)
         assert [each.rows() for each in clients] == [[[(0, offset)]] for offset in (5, 6, 7)]
-
-
-async def test_the_round_after_a_long_frame_waits_once_and_within_a_limit():
-    OF_LOOPS[asyncio.get_running_loop()] = Turns(now=lambda: 0.0)
-    async with running(1) as node:
-        [client] = await producers(node, 1)
-        shared, timers = client.connection._plain.round, []
-        shared._loop = SimpleNamespace(call_soon=shared._loop.call_soon, call_later=lambda *given: timers.append(given))
-        shared.step.rest_s = 60.0
-        arrive(client, frame(plain(0)))
-        await asyncio.sleep(0)
-        [(delay_s, resume)] = timers
-        assert (delay_s, client.rows()) == (REST_MAX_S, [])
-        resume()
-        assert (len(timers), client.rows()) == (1, [[(0, 3)]])
 
 
 @pytest.mark.long
@@ -73,7 +54,7 @@ async def test_a_round_ends_with_the_turn_and_the_jobs_go_on():
 async def test_a_bug_closes_only_its_own_connection(caplog):
     async with running(1) as node:
         clients = await producers(node, 3)
-        clients[1].connection._plain._takers[0].broker = None
+        clients[1].context.refused_batches = None
         for each in clients:
             arrive(each, frame(plain(0)))
         await clients[0].settle()
@@ -87,16 +68,6 @@ async def test_a_frame_may_arrive_byte_by_byte():
         for byte in frame(plain(0)) * 2:
             await client.send(bytes([byte]))
         assert (client.rows(), client.dispatched) == ([[(0, 3)], [(0, 4)]], 0)
-
-
-@pytest.mark.parametrize("name", [each for each in REFUSALS if each != "new epoch"])
-async def test_a_change_between_two_rounds_refuses_the_next_frame(name):
-    cause, code = REFUSALS[name]
-    async with running(1) as node:
-        [client] = await producers(node, 1)
-        cause(node, node.partitions[0])
-        await client.send(frame(plain(0)))
-        assert (client.rows(), client.dispatched) == ([[(code, -1)]], 1)
 
 
 async def test_an_expired_login_writes_nothing():

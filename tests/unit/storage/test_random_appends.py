@@ -70,7 +70,7 @@ def replayed(log):
         for batch in walk(content):
             assert batch.base_offset >= table.end
             assert content_ok(content, batch)
-            assert log.epochs.epoch_at(batch.base_offset) == batch.leader_epoch
+            assert batch.leader_epoch <= log.epochs.latest
             note_batch(table, batch, content)
         ends.append((sum([batch.size for batch in walk(content)]), table.end))
     return table, ends

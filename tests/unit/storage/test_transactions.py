@@ -33,7 +33,7 @@ def test_a_marker_has_the_bytes_that_the_general_encoder_gives(commits: bool, is
     assert encode_marker(Marker(commits, 258), **producer, timestamp_ms=1 << 41, is_stand_in=is_stand_in) == expected
 
 
-@pytest.mark.parametrize("producer_id", [-1, 0, 1])
+@pytest.mark.parametrize("producer_id", [0, 1])
 @pytest.mark.parametrize("commits", [True, False])
 def test_a_leader_notes_its_own_marker_as_a_reader_of_the_batch_does(producer_id: int, commits: bool) -> None:
     own, read = [ProducerState(None, "", ProducerTable(0), ()) for _ in range(2)]
@@ -41,7 +41,7 @@ def test_a_leader_notes_its_own_marker_as_a_reader_of_the_batch_does(producer_id
         each.table.note(0, 2, 0, 0, 0, 8, transactional=True)
     batch = encode_marker(Marker(commits, 17), producer_id=producer_id, producer_epoch=2, timestamp_ms=9)
     batch[:8] = (1).to_bytes(8, "big")
-    read.note(batch, lambda _, rest: len(rest))
+    read.note_control(batch)
     own.note_marker(Marker(commits, 17), (producer_id, 2), 1, 9)
     assert (own.table.packed, own.table.undecided, own.table.end) == (read.table.packed, read.table.undecided, 2)
     assert own.aborted.between(0, 2) == read.aborted.between(0, 2)

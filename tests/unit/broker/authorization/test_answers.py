@@ -14,8 +14,8 @@ from raftkafka.model.api.producers import DescribeProducers, InitProducerId, Pro
 from raftkafka.model.api.tiers import DescribeTiers, DescribeTiersResponse, TieredPartition, TierProblem
 from raftkafka.model.errors import ErrorCode as E
 from tests.support.rights import grants
-from tests.support.rights.api_table import CASES, FIRST, SECOND, batch, commit_row, id_of, producing
-from tests.support.rights.checked import NotingAuthorizer, bare, checked
+from tests.support.rights.api_table import CASES, FIRST, SECOND, commit_row, id_of
+from tests.support.rights.checked import bare, checked
 from tests.support.rights.grants import Right, exactly
 
 NO_TOPIC, NO_GROUP = E.TOPIC_AUTHORIZATION_FAILED, E.GROUP_AUTHORIZATION_FAILED
@@ -166,27 +166,6 @@ def test_a_coordinator_of_an_unknown_kind_is_left_to_the_handler():
 def test_a_missing_protocol_is_reported_before_a_missing_right(version, code):
     found = checked(SyncGroup(group_id="billing", generation_id=1, member_id="m"), (), kafka_version=version)
     assert (found.errors, found.passed) == ({code}, [])
-
-
-@pytest.mark.parametrize(("writable", "code"), [((), NO_TOPIC), ((SECOND,), NO_TOPIC), (NAMES, E.NONE)])
-def test_without_acks_the_permitted_rows_are_written_and_the_connection_learns_of_the_others(writable, code):
-    make = producing(batch(), acks=0)
-    found = checked(make(*NAMES), exactly(*[f"WRITE TOPIC {each}" for each in writable]), answer=None)
-    assert (found.response, found.context.unanswered) == (None, code)
-    assert found.passed == ([make(*writable)] if writable else [])
-
-
-def test_a_right_that_arrives_during_the_check_of_a_write_without_acks_counts(monkeypatch):
-    verdicts = iter([False])
-    monkeypatch.setattr(NotingAuthorizer, "allows", lambda *asked: next(verdicts, True))
-    request = producing(batch(), acks=0)(FIRST)
-    found = checked(request, (), answer=None)
-    assert (found.passed, found.context.unanswered) == ([request], E.NONE)
-
-
-def test_a_forbidden_transactional_id_adds_no_partition_to_its_transaction():
-    request = producing(batch(), transactional_id="copier", adds_partitions=True)(FIRST)
-    assert checked(request, exactly(f"WRITE TOPIC {FIRST}")).passed == [producing(batch())(FIRST)]
 
 
 def test_the_right_to_write_to_one_topic_gives_a_producer_id_but_no_transactional_one():

@@ -4,7 +4,6 @@ import asyncio
 import json
 import logging
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
 
@@ -12,7 +11,6 @@ from raftkafka.broker.authorization import authorizer as module
 from raftkafka.broker.authorization.authorizer import Authorizer, CallerNames, Latched
 from raftkafka.broker.authorization.dispatch import AuthorizedDispatch
 from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.requests.plain_requests import PlainRequests
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.metadata.command_codec import encode
 from raftkafka.metadata.commands import AddAcl, RemoveAcl
@@ -26,7 +24,7 @@ from raftkafka.model.users import user_spelled
 from raftkafka.security.acls import Rights
 from raftkafka.settings.values import AuthorizerSettings, ConsumerGroupSettings, GroupSettings
 from tests.support.rights import grants
-from tests.support.rights.api_table import CASES, FIRST, SECOND, id_of
+from tests.support.rights.api_table import CASES, FIRST, SECOND
 from tests.support.rights.checked import HOST, USER, NotingAuthorizer, caller, checked
 from tests.support.rights.grants import Right, exactly
 
@@ -144,32 +142,6 @@ def test_a_refusal_is_one_line_of_the_audit_log(caplog):
     [line] = map(json.loads, caplog.messages)
     told = [line[each] for each in ("event", "principal", "host", "operation", "resource_type", "resource_name", "api")]
     assert told == ["refused", "User:ann", HOST, "READ", "GROUP", "billing", "JOIN_GROUP"]
-
-
-async def test_the_shortcut_writes_only_what_the_general_way_has_allowed_under_the_current_acls():
-    uses_id = Right("WRITE", "TRANSACTIONAL_ID", "copier")
-    cluster = Cluster(WRITES, uses_id, Right("READ", "TOPIC", SECOND))
-    services = SimpleNamespace(
-        store=NotingAuthorizer(()).store,
-        has_lease=None,
-        has_started=None,
-        clock=SimpleNamespace(now_ms=None),
-        replicas=SimpleNamespace(targets={id_of(each): each for each in (FIRST, SECOND)}),
-        verifier=SimpleNamespace(queued=()),
-    )
-    shortcut = PlainRequests(services, {}, quotas=None, has_granted=cluster.authorizer.has_granted)
-
-    def taken(context=ANN):
-        topics = [shortcut.targets(context, Op.WRITE, each) for each in (FIRST, id_of(FIRST), SECOND, "copier")]
-        return [*filter(None, topics), *[each for each in ("copier", FIRST) if shortcut.may_continue(context, each)]]
-
-    assert taken() == []
-    for name in (FIRST, SECOND, "copier"):
-        for operation, kind in ((Op.WRITE, Kind.TOPIC), (Op.READ, Kind.TOPIC), (Op.WRITE, Kind.TRANSACTIONAL_ID)):
-            cluster.authorizer.allows(ANN, operation, kind, name)
-    assert (taken(), *map(taken, STRANGERS)) == ([FIRST, FIRST, "copier"], [], [])
-    cluster.change(RemoveAcl, WRITES, uses_id)
-    assert taken() == []
 
 
 @pytest.mark.parametrize(

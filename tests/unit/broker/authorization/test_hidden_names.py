@@ -4,8 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.model.api import delete_records, produce, schedules, share_fetch
-from raftkafka.model.bad_records import BadRecords
+from raftkafka.model.api import delete_records, schedules, share_fetch
 from raftkafka.model.errors import ErrorCode as E
 from tests.support.rights.api_table import CASES, FIRST, SECOND, id_of
 from tests.support.rights.checked import checked
@@ -13,9 +12,7 @@ from tests.support.rights.grants import EVERYTHING, Right
 
 FAILED = E.KAFKA_STORAGE_ERROR
 TEXT = {"error_message": "it names the topic"}
-KEYLESS = BadRecords(count=1, indexes=(0,), keyless=(1,), times_ms=(0,), limits_ms=None, topic=FIRST)
 ANSWERS = {
-    "Produce": (produce.ProduceResponse, produce.ProducePartitionResponse, {**TEXT, "bad_records": KEYLESS}),
     "DeleteRecords": (delete_records.DeleteRecordsResponse, delete_records.DeleteRecordsPartitionResponse, TEXT),
     "ShareFetch": (
         share_fetch.ShareFetchResponse,
@@ -24,7 +21,7 @@ ANSWERS = {
     ),
     "ShareAcknowledge": (share_fetch.ShareAcknowledgeResponse, share_fetch.ShareAcknowledgePartitionResponse, TEXT),
 }
-"""The classes of the response and of its rows, and the fields that explain an error."""
+"""The classes of the response and of its rows, and the fields that explain an error. Produce is in `test_produce_rights.py`."""
 HIDING = (*EVERYTHING, Right("DESCRIBE", "TOPIC", FIRST, is_denied=True))
 
 

@@ -47,7 +47,7 @@ class ScriptedPartition:
         self.leader, self.leader_epoch, self.high_watermark = True, 3, 0
         self.config = SimpleNamespace(message_max_bytes=1 << 20, segment_bytes=1 << 30)
         self.log = SimpleNamespace(config=self.config, log_end_offset=0)
-        self.waiting_commits = CommitQueue([])
+        self.waiting_commits = CommitQueue()
         self.batches, self.codes, self.refusal = [], [], ErrorCode.NONE
         self.is_held, self.has_lease = False, True
 

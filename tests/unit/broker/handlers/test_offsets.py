@@ -185,7 +185,7 @@ async def test_batches_that_decompress_to_megabytes_are_searched_in_a_thread(wor
     partition = await world.leading("heavy", 1)
     for times in ((1_000, 2_000), (3_000, 4_000)):
         records = [(None, bytes(lookup.LIGHT_BYTES), time, ()) for time in times]
-        world.send(partition, acks=1, records=memoryview(encode_records(records, compression=GZIP)))
+        partition.append(memoryview(encode_records(records, compression=GZIP)), -1, False, 1_000)
     await world.until(lambda: partition.high_watermark == 4)
     handed_over = []
 

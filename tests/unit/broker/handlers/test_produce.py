@@ -8,7 +8,6 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.handlers.produce import ProduceHandler
 from raftkafka.broker.replication.progress import on_replica_fetch
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.context import RequestContext
@@ -284,30 +283,30 @@ async def test_the_fate_of_a_batch_during_a_pause_reaches_the_response(world, sh
     unknown = replace(row, partition=99)
 
     def at_mark():
+        if not marks and not shared.waiting_commits:
+            return
         if not marks:
             shared.waiting_commits.complete(1) if is_committed else shared.waiting_commits.fail(expected)
         marks.append(None)
 
     expected = ErrorCode.NONE if is_committed else ErrorCode.NOT_LEADER_OR_FOLLOWER
-    handler = ProduceHandler(replicas=world.replicas, store=world.store, clock=world.clock, has_lease=lambda: True)
     request = Produce(acks=-1, timeout_ms=1_000, partitions=(row, *[unknown] * 3 * FEW_ROWS))
     context = contextvars.copy_context()
     context.run(PAUSE.set, at_mark)
-    response = context.run(handler, RequestContext(listener="", client_address=""), request)
+    response = context.run(world.produce, RequestContext(listener="", client_address=""), request)
     assert response.partitions[0].error_code is expected
     assert len(marks) > 3
 
 
-async def test_a_few_large_batches_are_appended_one_at_a_time(world, shared):
+async def test_a_few_large_batches_are_checked_and_appended_one_at_a_time(world, shared):
     key, ends = shared.topic_partition, []
     batches = [memoryview(bytearray(encode_values([bytes(900_000)], timestamp_ms=5))) for _ in range(3)]
     rows = [ProducePartition(topic_id=key.topic_id, partition=key.partition, records=each) for each in batches]
-    handler = ProduceHandler(replicas=world.replicas, store=world.store, clock=world.clock, has_lease=lambda: True)
     context = contextvars.copy_context()
     context.run(PAUSE.set, lambda: ends.append(shared.log.log_end_offset))
     request = Produce(acks=1, timeout_ms=1_000, partitions=tuple(rows))
-    context.run(handler, RequestContext(listener="", client_address=""), request)
-    assert (ends, shared.log.log_end_offset) == ([1, 2], 3)
+    context.run(world.produce, RequestContext(listener="", client_address=""), request)
+    assert (ends, shared.log.log_end_offset) == ([0, 0, 1, 2], 3)
 
 
 async def test_each_waiting_request_times_out_at_its_own_deadline(world, shared):

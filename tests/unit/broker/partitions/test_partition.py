@@ -210,7 +210,7 @@ async def test_a_full_disk_refuses_the_append_and_nothing_else(world, three, mon
         raise DiskFullError("no space")
 
     with monkeypatch.context() as patched:
-        patched.setattr(type(three.appender), "append_produced", full)
+        patched.setattr(three.log._segments, "write", full)
         with pytest.raises(ApiError) as refused:
             append(world, three)
     assert refused.value.code is ErrorCode.KAFKA_STORAGE_ERROR
@@ -222,7 +222,7 @@ async def test_a_failing_disk_takes_the_partition_offline(world, three, monkeypa
     def failing(*args, **kwargs):
         raise StorageError("EIO")
 
-    monkeypatch.setattr(type(three.appender), "append_produced", failing)
+    monkeypatch.setattr(three.log._segments, "write", failing)
     with pytest.raises(ApiError):
         append(world, three)
     assert three.offline is not None
@@ -300,7 +300,7 @@ async def test_on_a_full_disk_a_leader_steps_back_for_others_in_sync_and_stays_o
 
     assert world.reconciler.offline() == ()
     with monkeypatch.context() as full:
-        full.setattr(type(three.appender), "append_produced", refuse)
+        full.setattr(three.log._segments, "write", refuse)
         with pytest.raises(ApiError) as refused:
             append(world, three)
         assert refused.value.code is ErrorCode.KAFKA_STORAGE_ERROR

@@ -12,7 +12,7 @@ from raftkafka.replica.waiters import CommitQueue, FetchWaiters
 
 @given(st.lists(st.integers(1, 5), max_size=20), st.lists(st.integers(0, 60), max_size=10))
 def test_exactly_what_lies_below_the_watermark_is_answered_in_order(sizes, watermarks):
-    queue, done, offset = CommitQueue([]), [], 0
+    queue, done, offset = CommitQueue(), [], 0
     lasts = []
     for size in sizes:
         offset += size
@@ -30,7 +30,7 @@ def test_exactly_what_lies_below_the_watermark_is_answered_in_order(sizes, water
 
 
 def test_a_discarded_wait_is_not_answered():
-    queue, done = CommitQueue([]), []
+    queue, done = CommitQueue(), []
     queue.add(3, list.append, done)
     queue.discard(list.append, done)
     queue.discard(list.append, done)
@@ -56,7 +56,7 @@ class Heard:
     ],
 )
 def test_followers_hear_of_the_log_end_and_consumers_of_the_watermark(news, heard):
-    waiters = FetchWaiters({}, {})
+    waiters = FetchWaiters()
     both = [Heard(), Heard()]
     waiters.join(both[0], follower=True)
     waiters.join(both[1], follower=False)

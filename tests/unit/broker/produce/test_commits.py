@@ -1,10 +1,12 @@
 """A request with acks=all is answered once each of its batches is committed, has failed or has timed out."""
 
 import asyncio
+from types import SimpleNamespace
 
-from raftkafka.broker.produce.commits import UNKNOWN_OUTCOME, PendingProduce, PendingProduces
-from raftkafka.model.api.produce import ProducePartitionResponse
+from raftkafka.broker.produce.commits import UNKNOWN_OUTCOME, PendingProduces, RowCommits
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.ids import NO_EPOCH
+from raftkafka.record.produce_table import ProduceTable
 from raftkafka.replica.waiters import WAIT_MAX_S
 from tests.unit.broker.partitions.lone_replica import replica
 
@@ -19,13 +21,21 @@ async def leader():
 
 def request(waiting, one, *ends):
     """A row for each of `ends`, which waits for the high watermark to reach it."""
-    rows = [
-        ProducePartitionResponse(topic_id=b"t" * 16, partition=at, base_offset=end - 1) for at, end in enumerate(ends)
-    ]
-    commits = PendingProduce(rows, waiting)
-    for position, end in enumerate(ends):
-        commits.await_commit(one.partition, position, end)
-    return commits
+    table = ProduceTable(-1, 0, None, False)
+    commits = RowCommits(waiting, table)
+    for at, end in enumerate(ends):
+        row = table.add(b"t" * 16, at, NO_EPOCH, None, 0, 0)
+        row.replica, row.base_offset = one.partition, end - 1
+        commits.await_commit(one.partition.appender, row, end)
+
+    def start(timeout_s):
+        if not commits.begin_timeout(timeout_s):
+            return table.response()
+        answer = asyncio.get_running_loop().create_future()
+        table.on_done = lambda: answer.set_result(table.response())
+        return answer
+
+    return SimpleNamespace(start=start)
 
 
 def outcomes(response):
@@ -85,3 +95,11 @@ async def test_a_request_is_acknowledged_although_a_later_one_has_timed_out():
     await request(waiting, one, 2).start(1.0)
     one.fetched(2, 1)
     assert outcomes(patient.result()) == [(NONE, 0)]
+
+
+async def test_the_brokers_own_append_waits_for_its_commit_or_its_timeout():
+    one, waiting = await leader(), PendingProduces(lambda: True)
+    committed, late = [asyncio.ensure_future(waiting.commit_of(one.partition, end, 1.0)) for end in (2, 3)]
+    await asyncio.sleep(0.5)
+    one.fetched(2, 2)
+    assert (await committed, await late, await waiting.commit_of(one.partition, 2, 0.0)) == (NONE, TIMED_OUT, NONE)

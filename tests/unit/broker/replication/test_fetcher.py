@@ -630,7 +630,7 @@ async def test_a_session_ends_with_its_connection(world, leader, orders):
 
 async def test_many_batches_are_appended_in_pieces(world, leader, orders, monkeypatch):
     monkeypatch.setattr(answers, "APPEND_BATCHES", 4)
-    monkeypatch.setattr(world.fetchers._by_leader[2]._answers, "_whole_bytes", 0)
+    monkeypatch.setattr(answers, "APPEND_BYTES", 9 * len(world.batch()))
     append, counts = orders.log.append_as_follower, []
 
     def counted(records, **named):

@@ -8,9 +8,8 @@ from raftkafka.broker.requests.client_quotas import CLIENTS_MAX, THROTTLE_MAX_S,
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.metadata.commands import AlterClientQuotas
-from raftkafka.metadata.quotas import PRODUCER_BYTE_RATE, REQUEST_PERCENTAGE
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
-from raftkafka.model.api.produce import Produce, ProducePartition, ProduceResponse
+from raftkafka.model.api.produce import ProduceResponse
 from raftkafka.model.api.share_fetch import ShareFetch, ShareFetchPartitionResponse, ShareFetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.ids import PartitionIndex, TopicId
@@ -78,11 +77,6 @@ def client(client_id="app") -> RequestContext:
     return RequestContext(listener="PLAINTEXT", client_address="test", client_id=client_id)
 
 
-def produce(size: int) -> Produce:
-    one = ProducePartition(topic_id=TOPIC, partition=PartitionIndex(0), records=memoryview(bytearray(size)))
-    return Produce(acks=-1, timeout_ms=1_000, partitions=(one,))
-
-
 def fetched(size: int) -> FetchResponse:
     return FetchResponse(
         partitions=(FetchPartitionResponse(topic_id=TOPIC, partition=PartitionIndex(0), records=bytes(size)),)
@@ -107,41 +101,41 @@ async def test_no_quota_applies_to_an_operator_with_the_cluster_secret(office):
     quota(office, client_id="app", producer=1, consumer=1)
     operator = client()
     operator.is_operator = True
-    assert office.quotas.on_produce(client(), produce(1_000))
+    assert office.quotas.on_produce(client(), 1_000)
     assert not any(office.quotas.limits(operator))
-    assert office.quotas.on_produce(operator, produce(1_000)) == 0
+    assert office.quotas.on_produce(operator, 1_000) == 0
 
 
 async def test_who_goes_beyond_is_told_for_how_long_and_the_connection_too(office):
     quota(office, client_id="app", producer=100)
     context, other = client(), client("other")
-    assert office.quotas.on_produce(context, produce(1_000)) == 0
+    assert office.quotas.on_produce(context, 1_000) == 0
     assert context.throttled_s == 0.0
-    assert office.quotas.on_produce(context, produce(500)) == 5_000
+    assert office.quotas.on_produce(context, 500) == 5_000
     assert context.throttled_s == pytest.approx(5.0)
-    assert office.quotas.on_produce(other, produce(100_000)) == 0
+    assert office.quotas.on_produce(other, 100_000) == 0
     assert office.counting.throttles == [("producer_byte_rate", pytest.approx(5.0))]
 
 
 async def test_connections_of_one_client_share_its_quota(office):
     quota(office, client_id="app", producer=100)
     one, two = client(), client()
-    office.quotas.on_produce(one, produce(1_000))
-    assert office.quotas.on_produce(two, produce(100)) == 1_000
+    office.quotas.on_produce(one, 1_000)
+    assert office.quotas.on_produce(two, 100) == 1_000
     assert one.throttled_s == 0.0
 
 
 async def test_a_quota_that_changes_counts_from_the_next_request_on(office):
     quota(office, client_id="app", producer=100)
     context = client()
-    assert office.quotas.on_produce(context, produce(2_000)) == 10_000
+    assert office.quotas.on_produce(context, 2_000) == 10_000
     quota(office, client_id="app", producer=1_000)
-    assert office.quotas.on_produce(context, produce(1)) == 0
+    assert office.quotas.on_produce(context, 1) == 0
 
 
 async def test_a_quota_of_a_typing_error_holds_nobody_for_days(office):
     quota(office, client_id="app", producer=1)
-    assert office.quotas.on_produce(client(), produce(1 << 20)) == THROTTLE_MAX_S * 1_000
+    assert office.quotas.on_produce(client(), 1 << 20) == THROTTLE_MAX_S * 1_000
 
 
 async def test_a_fetch_asks_for_no_more_than_the_windows_may_have_and_is_counted(office):
@@ -161,7 +155,7 @@ async def test_a_fetch_asks_for_no_more_than_the_windows_may_have_and_is_counted
 async def test_what_is_remembered_of_clients_is_bounded(office):
     quota(office, client_id="", producer=100)
     for each in range(CLIENTS_MAX + 5):
-        office.quotas.on_produce(client(str(each)), produce(1))
+        office.quotas.on_produce(client(str(each)), 1)
     assert len(office.quotas._rates) == CLIENTS_MAX
     assert len(office.quotas._limits) <= CLIENTS_MAX
 
@@ -192,39 +186,14 @@ async def test_dispatch_throttles_clients_and_never_nodes(office):
 
     def handler(context, request):
         seen.append(request)
-        return ProduceResponse(partitions=()) if isinstance(request, Produce) else fetched(900)
+        return fetched(900)
 
-    dispatch = Dispatch(
-        {Produce: handler, Fetch: handler}, client_quotas=office.quotas, probe=office.probe, now=lambda: 0.0
-    )
+    dispatch = Dispatch({Fetch: handler}, client_quotas=office.quotas, probe=office.probe, now=lambda: 0.0)
     quota(office, client_id="app", producer=100, consumer=100)
-    assert dispatch(client(), produce(1_500)).throttle_time_ms == 5_000
     assert dispatch(client(), Fetch(partitions=(), max_bytes=1 << 20)).throttle_time_ms == 0
     assert seen[-1].max_bytes == 1_000
     assert dispatch(client(), Fetch(partitions=())).throttle_time_ms == 8_000
     node = client()
     node.node_id = 2
-    assert dispatch(node, produce(1 << 20)).throttle_time_ms == 0
+    assert dispatch(node, Fetch(partitions=())).throttle_time_ms == 0
     assert node.throttled_s == 0.0
-
-
-async def test_the_shortcut_serves_a_client_only_within_its_own_write_quota(office):
-    quota(office, client_id="app", producer=100)
-    quota(office, client_id="reports", consumer=100)
-    quotas, context = office.quotas, client()
-    assert [quotas.applies(client(each), PRODUCER_BYTE_RATE) for each in ("app", "reports", "other")] == [
-        True,
-        False,
-        False,
-    ]
-    assert [quotas.has_headroom(context, PRODUCER_BYTE_RATE, each) for each in (1_000, 1_001)] == [True, False]
-    quotas.charge(context, PRODUCER_BYTE_RATE, 900)
-    assert [quotas.has_headroom(context, PRODUCER_BYTE_RATE, each) for each in (100, 101)] == [True, False]
-    assert quotas.on_produce(context, produce(600)) == 5_000
-
-
-async def test_the_time_of_the_shortcut_counts_against_a_request_quota(office):
-    office.commit(AlterClientQuotas(user=None, client_id="app", quotas={"request_percentage": 1.0}))
-    for has_headroom in (True, False):
-        office.quotas.charge(client(), REQUEST_PERCENTAGE, 0.06)
-        assert office.quotas.has_headroom(client(), REQUEST_PERCENTAGE, 0) is has_headroom

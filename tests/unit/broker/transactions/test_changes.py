@@ -60,7 +60,7 @@ async def test_a_verification_serves_only_its_own_request(shop):
     damaged = shop.row(0)
     damaged.records[-1] ^= 1
     assert await shop.send(damaged, adds=False) == [E.CORRUPT_MESSAGE]
-    assert not shop.world.verifier.queued
+    assert not shop.world.produce.producing._waits.queued
     with pytest.raises(ApiError, match="no open transaction"):
         shop.orders.log.producers.check_transaction(shop.producer_id, shop.epoch)
 

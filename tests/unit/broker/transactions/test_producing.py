@@ -11,9 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.produce.checks import CheckingProduce
 from raftkafka.broker.transactions import verifying
-from raftkafka.broker.transactions.producing import TransactionalProduce
 from raftkafka.broker.transactions.verifying import ATTEMPTS_MAX
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.context import RequestContext
@@ -49,7 +47,7 @@ class Leader:
     def __init__(self, world, orders, bills):
         self.world, self.orders, self.bills = world, orders, bills
         self.asked, self.verdict = [], lambda topics: E.NONE
-        self.appends = TransactionalProduce(world.produce, replicas=world.replicas, verifier=world.verifier)
+        self.appends = world.produce
         world.peers.answer = self._answer
 
     async def _answer(self, node, request):
@@ -210,7 +208,7 @@ async def test_a_transactional_batch_without_an_id_refuses_the_request_and_joins
     plain = row(leader.bills, producer=(8, 0), attributes=0)
     foreign = row(orders, 1)
     foreign = replace(foreign, records=memoryview(bytearray(plain.records) * before + foreign.records))
-    appends = CheckingProduce(leader.appends, replicas=world.replicas, clock=world.clock)
+    appends = world.produce
     context, code = RequestContext(listener="PLAINTEXT", client_address="test"), E.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
     request = Produce(acks=1, timeout_ms=1, partitions=(plain, foreign))
     assert await codes(appends(context, request)) == [code] * 2
@@ -240,8 +238,8 @@ async def test_the_batch_behind_one_that_the_coordinator_could_not_confirm_gets_
     context = RequestContext(listener="PLAINTEXT", client_address="test")
     verdicts = iter([E.NOT_COORDINATOR])
     leader.verdict = lambda _: next(verdicts, E.NONE)
-    in_flight = [leader.send(row(leader.orders, sequence), context=context) for sequence in range(3)]
-    assert await asyncio.gather(*map(codes, in_flight)) == [[E.NOT_ENOUGH_REPLICAS]] * 3
+    in_flight = [await codes(leader.send(row(leader.orders, sequence), context=context)) for sequence in range(3)]
+    assert in_flight == [[E.NOT_ENOUGH_REPLICAS]] * 3
     assert [await codes(leader.send(row(leader.orders, each), context=context)) for each in range(3)] == [[E.NONE]] * 3
 
 
@@ -252,15 +250,16 @@ async def test_no_request_overtakes_an_earlier_one_of_its_transactional_id(leade
     leader.verdict = lambda _: next(verdicts)
     first = leader.send(row(orders, 1), row(bills))
     second = leader.send(row(orders, 2), row(bills))
+    await asyncio.sleep(0.1)
     early = leader.send(row(orders, 3))
     assert await codes(first) == [E.NONE, E.NOT_ENOUGH_REPLICAS]
     late = leader.send(row(orders, 4))
     answers = [await asyncio.wait_for(codes(each), 5) for each in (second, early, late, leader.send())]
     assert answers == [[E.NONE, E.NONE], [E.NONE], [E.NONE], []]
-    assert not leader.world.verifier.queued
+    assert not leader.appends.producing._waits.queued
 
 
-async def test_a_verified_request_is_answered_as_its_acks_demand(leader, failed_tasks):
+async def test_a_verified_request_is_answered_as_its_acks_demand(leader):
     unanswered = row(leader.orders)
     assert leader.send(unanswered, acks=0) is None
     unanswered.records[:] = bytes(len(unanswered.records))  # the connection reuses its buffer
@@ -268,9 +267,11 @@ async def test_a_verified_request_is_answered_as_its_acks_demand(leader, failed_
     assert await codes(leader.send(row(leader.bills), acks=-1)) == [E.REQUEST_TIMED_OUT]
     assert leader.ends() == (1, 1)
     leader.verdict = lambda _: KeyError()
-    leader.send(row(leader.orders, producer=(8, 0)), acks=0)
-    await asyncio.sleep(5)
-    assert failed_tasks.pop() is TaskKind.UNANSWERED_BATCHES
+    context = RequestContext(listener="PLAINTEXT", client_address="test")
+    leader.send(row(leader.orders, producer=(8, 0)), acks=0, context=context)
+    with pytest.raises(KeyError):  # the connection logs it
+        await context.appending
+    assert not leader.appends.producing._waits.queued
 
 
 async def test_the_coordinators_own_node_admits_a_few_added_partitions_without_a_wait(shop, monkeypatch):
@@ -281,26 +282,26 @@ async def test_the_coordinators_own_node_admits_a_few_added_partitions_without_a
     await shop.add()
     assert [is_admitted(*[shop.orders] * count) for count in (3, 2)] == [False, True]
     request = Produce(acks=1, timeout_ms=1, partitions=(shop.row(0),), transactional_id=shop.name)
-    answer = shop.appends(RequestContext(listener="PLAINTEXT", client_address="test"), request)
+    answer = shop.world.produce(RequestContext(listener="PLAINTEXT", client_address="test"), request)
     assert answer.partitions[0].error_code is E.NONE
     shop.world.transactions.stop()
     await settled()
     assert is_admitted(shop.orders), "an open transaction needs no coordinator"
 
 
-async def test_a_request_that_was_queued_during_a_pause_goes_first(shop, monkeypatch):
+async def test_a_request_that_arrives_during_a_pause_of_an_admitted_one_waits_for_it(shop):
     def interrupt():
-        PAUSE.set(None)
-        queued.append(shop.appends(client, replace(request, partitions=(shop.row(0), row(shop.orders)))))
+        if shop.orders.log.log_end_offset and not behind:
+            PAUSE.set(None)
+            behind.append(shop.world.produce(replace(client), replace(request, partitions=(shop.row(2),))))
 
-    monkeypatch.setattr("raftkafka.model.slices.FEW_ROWS", 0)
     await shop.add()
-    client, queued = RequestContext(listener="PLAINTEXT", client_address="test"), []
-    request = Produce(acks=1, timeout_ms=1, partitions=(shop.row(0),), transactional_id=shop.name)
+    client, behind = RequestContext(listener="PLAINTEXT", client_address="test"), []
+    request = Produce(acks=1, timeout_ms=1, partitions=(shop.row(0), shop.row(1)), transactional_id=shop.name)
     context = contextvars.copy_context()
     context.run(PAUSE.set, interrupt)
-    paused = context.run(shop.appends, client, request)
-    assert (await codes(paused), queued[0].done()) == ([E.NONE], True)
+    paused = context.run(shop.world.produce, client, request)
+    assert (await codes(paused), await codes(behind[0])) == ([E.NONE] * 2, [E.NONE])
 
 
 async def test_the_coordinator_sweeps_its_shards_and_outlives_their_failures(shop, monkeypatch, failed_tasks):

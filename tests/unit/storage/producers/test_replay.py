@@ -81,7 +81,7 @@ class Log:
             segment = Segment.create(disk, "/data", base, index_interval_bytes=index_interval_bytes)
             segment.file.append(BATCHES[base:following])
             for batch in walk(b"".join(BATCHES[base:following])):
-                segment.note(batch, segment.size)
+                segment.note_stored(batch, segment.size)
             segment.seal()
             segment.begin_sync()
             segment.end_sync()

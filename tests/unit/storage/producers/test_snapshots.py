@@ -69,10 +69,11 @@ def test_the_live_table_is_encoded_and_decoded_without_a_pause_unless_the_caller
         PAUSE.reset(token)
 
 
-def test_batches_without_a_producer_only_move_the_end(state, logs):
+async def test_batches_without_a_producer_only_move_the_end(logs):
+    log = await logs.open(logs.disk())
     marker = encode_marker(Marker(False, 0), producer_id=-1, producer_epoch=0, timestamp_ms=1)
-    state.note(bytes(marker) + logs.fetched(1, 0, b"a", b"b"), lambda _, rest: len(rest))
-    assert (state.table.end, state.table.packed, list(state.aborted)) == (3, {}, [])
+    log.append_as_follower(bytes(marker) + logs.fetched(1, 0, b"a", b"b"), now_ms=1_000)
+    assert (log.producers.end, log.producers.packed, list(log.aborted)) == (3, {}, [])
 
 
 def test_only_the_newest_snapshot_and_those_at_segments_stay(state, disk):

@@ -96,7 +96,7 @@ def test_some_refusals_of_the_broker_precede_those_of_a_codec_and_of_a_missing_t
 def test_zstd_is_for_clients_that_can_read_it():
     zstd = SENT[:22] + b"\4" + SENT[23:]
     server, incoming = received(asked_to_produce(6, records=zstd, names=("orders",)))
-    told = answered(server, incoming, ProduceResponse(partitions=()))
+    told = answered(server, incoming, incoming.request.refusal(ErrorCode.INVALID_RECORD))
     assert told.responses[0].partition_responses[0].error_code == 76
     _, incoming = received(asked_to_produce(7, records=zstd, names=("orders",)))
     assert len(incoming.request.partitions) == 1
@@ -106,8 +106,6 @@ def test_a_producer_without_answers_learns_of_errors_from_a_closed_connection():
     server, incoming = received(asked_to_produce(9, acks=0, names=("orders",)))
     assert not server.must_close(incoming, ErrorCode.NONE)
     assert server.must_close(incoming, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    server, incoming = received(asked_to_produce(9, acks=0))
-    assert server.must_close(incoming, ErrorCode.NONE)
 
 
 @pytest.mark.long
