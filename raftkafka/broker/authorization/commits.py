@@ -76,7 +76,6 @@ def _why_not_topic(access: Access, topic: CommitTopic, granted: Granted) -> Erro
     if not topic.name and topic.topic_id != NO_TOPIC_ID:
         return ErrorCode.UNKNOWN_TOPIC_ID  # the id has no name on this node
     code = access.why_not(_READ, AclResourceType.TOPIC, topic.name)
-    # A fetch trusts `readable` too, and must not name a hidden topic in its errors.
-    if not code and (topic_id := access.image.topic_ids.get(topic.name)) and not access.is_hidden(topic_id):
+    if not code and (topic_id := access.image.topic_ids.get(topic.name)):
         granted.readable.add(topic_id)
     return code

@@ -1,6 +1,7 @@
 """The rights to a commit, on a connection that remembers what it was granted."""
 
 import asyncio
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -8,24 +9,28 @@ import pytest
 from raftkafka.broker.authorization.commits import CommitRights
 from raftkafka.broker.authorization.dispatch import METADATA_WAIT_S
 from raftkafka.broker.authorization.permits import Permits
+from raftkafka.model.api.committed_offsets import OffsetCommit
+from raftkafka.model.api.transactions import TxnOffsetCommit
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.rights import AclOperation, AclResourceType
+from tests.support.rights.api_table import commit_row
 from tests.unit.broker.groups.commit_connection import Client, frame
 from tests.unit.broker.groups.consumers import Coordinator
+from tests.unit.broker.groups.group_broker import CONTEXT
 
 E = ErrorCode
 GROUP, TOPIC = (AclResourceType.GROUP, "g"), (AclResourceType.TOPIC, "foo")
 
 
 class Acls:
-    """Stands for the authorizer. `rights` are the resources that the client may read and describe."""
+    """Stands for the authorizer. `rights` are the resources that the client may read."""
 
     def __init__(self):
         self.rights, self.asked, self.audited, self.is_current = frozenset({GROUP, TOPIC}), 0, [], True
 
     def allows(self, _, operation, *resource):
         self.asked += 1
-        return operation in (AclOperation.READ, AclOperation.DESCRIBE) and resource in self.rights
+        return operation == AclOperation.READ and resource in self.rights
 
     def refused(self, _, operation, *resource, api):
         self.audited.append((api, operation, resource))
@@ -61,6 +66,15 @@ async def test_a_granted_commit_opens_no_other_group_or_topic(scene):
     expected = [E.NONE, E.GROUP_AUTHORIZATION_FAILED, E.TOPIC_AUTHORIZATION_FAILED, E.TOPIC_AUTHORIZATION_FAILED]
     assert await scene.client.ask(*frames) == expected
     assert len(scene.node.logged()) == 1
+
+
+async def test_a_granted_commit_opens_no_transaction(scene):
+    context, fields = replace(CONTEXT), {"group_id": "g", "topics": (commit_row("foo"),)}
+    await scene.client.handler(context, OffsetCommit(**fields))
+    request = TxnOffsetCommit(transactional_id="x", producer_id=7, producer_epoch=0, **fields)
+    [topic] = scene.client.handler(context, request).topics
+    assert topic.partitions[0].error_code is E.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+    assert scene.acls.audited == [("TXN_OFFSET_COMMIT", AclOperation.WRITE, (AclResourceType.TRANSACTIONAL_ID, "x"))]
 
 
 async def test_a_commit_whose_topics_are_all_denied_creates_no_group(scene):
