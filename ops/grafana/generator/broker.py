@@ -142,7 +142,7 @@ _REQUESTS: Final = Row(
                 "{{api}}": 'rate(raftkafka_plain_frames_total{cluster="$cluster", instance="$node"}[$__rate_interval])'
                 ' / rate(raftkafka_request_duration_seconds_count{cluster="$cluster", instance="$node"}[$__rate_interval])',
             },
-            description="The other requests cost several times as much. Errors, throttling, backlogs and tracing cause them.",
+            description="The other requests are sampled for traces, and cost several times as much.",
             runbook="event-loop-stalls",
             no_data="no plain frames",
         ),

@@ -97,7 +97,7 @@ KAFKA_REQUESTS: Final = _row("kafka_requests_total", "counter", "requests receiv
 PLAIN_FRAMES: Final = _row(
     "plain_frames_total",
     "counter",
-    "requests that were served as plain frames, which cost a fraction of the others",
+    "Produce, Fetch and OffsetCommit requests that the driver has served: all but those of sampled traces",
     "api",
 )
 MALFORMED_FRAMES: Final = _row(

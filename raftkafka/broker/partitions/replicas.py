@@ -17,7 +17,7 @@ from raftkafka.model.slices import sliced_sparsely
 from raftkafka.storage.append.appender import Appender
 
 Targets = dict[int, tuple[Appender, Partition]]
-"""The partitions of one topic by their index, as plain frames need them."""
+"""The partitions of one topic by their index, each with its append state."""
 
 
 class ReplicaTable:

@@ -35,7 +35,7 @@ _log = logging.getLogger("raftkafka.isr")
 
 RETRY_S = 0.1
 HELD_LOOK_S = 0.1
-"""How often the partitions that hold an ELR are checked for new records. A compiled append announces none."""
+"""How often the partitions that hold an ELR are checked for new records. An append does not report to the ISR's upkeep."""
 PARTITIONS_MAX = 1_000
 """Partitions in one AlterPartition request."""
 REFUSED_GRACE_S = 30.0
