@@ -21,7 +21,7 @@ _PASSED: Final = Stage.ACCEPTED, _NONE
 
 
 def check_rows(
-    table: CommitTable, *, metadata_max_bytes: int, now_ms: TimestampMs, is_outdated: IsOutdated | None = None
+    table: CommitTable, metadata_max_bytes: int, now_ms: TimestampMs, is_outdated: IsOutdated | None = None
 ) -> None:
     """Set the stage and the error of each admitted row, and the table's `records` and `reaches_group`. May pause.
 
@@ -35,7 +35,7 @@ def check_rows(
             continue
         for row in sliced_rows(topic.partitions):
             row.stage, row.error_code = _check_row(topic, row, metadata_max_bytes, is_outdated)
-            has_rows, has_found = True, has_found or row.stage >= _FOUND
+            has_rows, has_found = True, has_found or row.stage is not _ADMITTED
             if row.error_code is not _NONE:
                 continue
             value = CommittedOffset(

@@ -1,17 +1,16 @@
 """An OffsetCommit or TxnOffsetCommit as a table, whose rows also hold their results.
 
-The fields have the names of those in the request and its response, so Kafka's layouts read and write the table itself.
+Compiled, each field also stands in `commit_table.pxd`.
 """
 
-from dataclasses import dataclass, field
+from collections.abc import Sequence
 from enum import IntEnum
 from typing import Any, Final
 
 from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.api.transactions import TxnOffsetCommit
-from raftkafka.model.errors import ErrorCode
+from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import (
-    NO_EPOCH,
     NO_GENERATION,
     NO_MEMBER,
     NO_TOPIC_ID,
@@ -42,35 +41,37 @@ class Stage(IntEnum):
     """The row has a record, and shares the outcome of the append."""
 
 
-@dataclass(slots=True, kw_only=True)
+_ADMITTED: Final = Stage.ADMITTED
+
+
 class CommitRow:
-    """The offset for one partition, and what has become of it."""
+    """The fields of an `OffsetCommitPartition`, and what has become of it."""
 
-    partition: PartitionIndex
-    committed_offset: Offset
-    committed_leader_epoch: LeaderEpoch = NO_EPOCH
-    committed_metadata: str | None = None
+    def __init__(self, partition: PartitionIndex, offset: Offset, epoch: LeaderEpoch, metadata: str | None) -> None:
+        self.partition = partition
+        self.committed_offset = offset
+        self.committed_leader_epoch = epoch
+        self.committed_metadata = metadata
+        self.stage = _ADMITTED
+        self.error_code = _NONE
 
-    stage: Stage = Stage.ADMITTED
-    error_code: ErrorCode = _NONE
 
-
-@dataclass(slots=True, kw_only=True)
 class CommitTopic:
     """The rows of one topic. `topic_id` is the id that the client has sent, if any."""
 
-    name: str
-    topic_id: TopicId = NO_TOPIC_ID
-    partitions: tuple[CommitRow, ...]
+    def __init__(self, name: str, topic_id: TopicId, partitions: list[CommitRow]) -> None:
+        self.name = name
+        self.topic_id = topic_id
+        self.partitions = partitions
 
-    # From the broker
-    is_denied: bool = False
-    found_id: TopicId = NO_TOPIC_ID
-    """The id of the topic that has this name."""
-    partition_count: int = 0
-    """The partitions that take offsets."""
-    known_partitions: int = 0
-    """As `CommittedOffset.known_partitions`."""
+        # From the broker
+        self.is_denied = False
+        self.found_id = NO_TOPIC_ID
+        """The id of the topic that has this name."""
+        self.partition_count = 0
+        """The partitions that take offsets."""
+        self.known_partitions = 0
+        """As `CommittedOffset.known_partitions`."""
 
     def deny(self, code: ErrorCode) -> None:
         self.is_denied = True
@@ -78,41 +79,42 @@ class CommitTopic:
             row.stage, row.error_code = Stage.DENIED, code
 
 
-@dataclass(slots=True, kw_only=True)
 class CommitTable(Table):
     """The fields up to `retention_time_ms` are those of `OffsetCommit`."""
 
-    group_id: GroupId
-    generation_id: GenerationId = NO_GENERATION
-    member_id: MemberId = NO_MEMBER
-    group_instance_id: str | None = None
-    topics: tuple[CommitTopic, ...]
-    retention_time_ms: int = -1
-    transaction: TxnOffsetCommit | None = None
-    """The request, if its offsets take effect with a transaction."""
-
-    # From the broker
-    shard: Any = None
-    """The group's `GroupShard` at the time of `locate`, if this node has served it then."""
-    records: list[Any] = field(default_factory=list)
-    """An `OffsetRecord` for each accepted row."""
-    reaches_group: bool = False
-    """False if every row has failed before `Stage.FOUND`. The group is then neither created nor told that its member is alive."""
-    task: object = None
-    """Goes on with the table after a wait for the ACLs or for the transaction's coordinator."""
-    failure: BaseException | None = None
-    """What the task has raised. It replaces the response."""
-
-    def __post_init__(self) -> None:
+    def __init__(
+        self,
+        group_id: GroupId,
+        generation_id: GenerationId = NO_GENERATION,
+        member_id: MemberId = NO_MEMBER,
+        group_instance_id: str | None = None,
+    ) -> None:
         Table.__init__(self)
-        parts = len(self.topics)
-        for topic in self.topics:
-            parts += len(topic.partitions)
-        self.parts = parts
+        self.group_id = group_id
+        self.generation_id = generation_id
+        self.member_id = member_id
+        self.group_instance_id = group_instance_id
+        self.topics: list[CommitTopic] = []
+        self.retention_time_ms = -1
+        self.transaction: TxnOffsetCommit | None = None
+        """The request, if its offsets take effect with a transaction."""
 
-    @property
-    def throttle_time_ms(self) -> int:
-        return self.throttle_ms
+        # From the broker
+        self.shard: Any = None
+        """The group's `GroupShard` at the time of `locate`, if this node has served it then."""
+        self.records: Sequence[Any] = ()
+        """An `OffsetRecord` for each accepted row."""
+        self.reaches_group = False
+        """False if no row has reached `Stage.FOUND`. The group is then neither created nor told that its member is alive."""
+        self.task: object = None
+        """Goes on with the table after a wait for the ACLs or for the transaction's coordinator."""
+        self.failure: BaseException | None = None
+        """What the task has raised. It replaces the response."""
+
+    def add(self, topic: CommitTopic) -> None:
+        # An empty table counts as one part, which its first topic takes over.
+        self.parts += len(topic.partitions) + bool(self.topics)
+        self.topics.append(topic)
 
     def refuse(self, code: ErrorCode, stage: Stage) -> None:
         """Give the error to all rows that have reached `stage`, and finish. It takes too little time to need a pause."""
@@ -157,20 +159,22 @@ class CommitTable(Table):
         ]
         return api.OffsetCommitResponse(topics=tuple(topics), throttle_time_ms=self.throttle_ms)
 
+    def adopt(self, response: api.OffsetCommitResponse | ApiError) -> None:
+        """Take the results from the response to `request()`."""
+        if isinstance(response, ApiError):
+            self.refuse(response.code, _ADMITTED)
+            return
+        self.throttle_ms = response.throttle_time_ms
+        for topic, told in zip(sliced_rows(self.topics), response.topics, strict=True):
+            for row, result in zip(topic.partitions, told.partitions, strict=True):
+                row.error_code = result.error_code
+
 
 def table_of(request: api.OffsetCommit | TxnOffsetCommit) -> CommitTable:
     """May pause."""
-    topics = [
-        CommitTopic(name=each.name, topic_id=each.topic_id, partitions=tuple(map(_row, sliced_rows(each.partitions))))
-        for each in sliced_rows(request.topics)
-    ]
-    table = CommitTable(
-        group_id=request.group_id,
-        generation_id=request.generation_id,
-        member_id=request.member_id,
-        group_instance_id=request.group_instance_id,
-        topics=tuple(topics),
-    )
+    table = CommitTable(request.group_id, request.generation_id, request.member_id, request.group_instance_id)
+    for topic in sliced_rows(request.topics):
+        table.add(CommitTopic(topic.name, topic.topic_id, [_row(each) for each in sliced_rows(topic.partitions)]))
     if isinstance(request, TxnOffsetCommit):
         table.transaction = request
     else:
@@ -179,12 +183,7 @@ def table_of(request: api.OffsetCommit | TxnOffsetCommit) -> CommitTable:
 
 
 def _row(asked: api.OffsetCommitPartition) -> CommitRow:
-    return CommitRow(
-        partition=asked.partition,
-        committed_offset=asked.committed_offset,
-        committed_leader_epoch=asked.committed_leader_epoch,
-        committed_metadata=asked.committed_metadata,
-    )
+    return CommitRow(asked.partition, asked.committed_offset, asked.committed_leader_epoch, asked.committed_metadata)
 
 
 def _asked(row: CommitRow) -> api.OffsetCommitPartition:

@@ -153,7 +153,7 @@ class Committing:
             for topic in sliced_rows(table.topics):
                 _look_up(topic, image, shard, table.group_id)
             now_ms = self._clock.now_ms() if table.may_pause else TimestampMs(table.now_ms)
-            check_rows(table, metadata_max_bytes=self._metadata_max_bytes, now_ms=now_ms, is_outdated=is_outdated)
+            check_rows(table, self._metadata_max_bytes, now_ms, is_outdated)
             encoded = shard.log.encoded(table.records)
             if self._has_same_topics(table, image):
                 return encoded, image

@@ -56,8 +56,8 @@ MEMBER_SUFFIX_BYTES: Final = 37
 """A classic member's id is its instance id or client id, a dash and a UUID."""
 COMMIT_KNOWS_EPOCHS_FROM: Final = 9
 """The first version of Kafka's OffsetCommit for members with the consumer protocol (KIP-848)."""
-BRIEF_PARTS_MAX: Final = 144
-"""A commit with so many rows and topics takes about a millisecond, so it needs no pause."""
+BRIEF_PARTS_MAX: Final = 128
+"""A commit with so many rows takes about a millisecond, so it needs no pause."""
 
 _NONE: Final = ErrorCode.NONE
 

@@ -11,7 +11,6 @@ from typing import Final
 
 from raftkafka.wire.kafka import (
     cluster,
-    commit,
     committed_offsets,
     configs,
     consumer_groups,
@@ -32,6 +31,7 @@ from raftkafka.wire.kafka.api import Api
 
 PRODUCE: Final = 0
 FETCH: Final = 1
+OFFSET_COMMIT: Final = 8
 API_VERSIONS: Final = 18
 API_VERSIONS_HIGH: Final = 4
 SHARE_FETCH: Final = 78
@@ -40,7 +40,7 @@ SHARE_ACKNOWLEDGE: Final = 79
 APIS: Final[Mapping[int, Api]] = {
     2: offsets.LIST_OFFSETS,
     3: cluster.METADATA,
-    8: commit.OFFSET_COMMIT,
+    8: committed_offsets.OFFSET_COMMIT,
     9: committed_offsets.OFFSET_FETCH,
     10: groups.FIND_COORDINATOR,
     11: groups.JOIN_GROUP,

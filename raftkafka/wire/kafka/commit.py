@@ -1,118 +1,128 @@
-"""OffsetCommit (8), versions 1 to 10. Its layouts read a `CommitTable`, and write the response from the same rows."""
+"""OffsetCommit (8), versions 1 to 10. The codec is written by hand because this is a hot path.
 
-from struct import Struct
+Kafka 4 has removed version 1. sarama 1.3x sends it by default, and reports no error if the commit fails.
+"""
+
 from typing import Any, Final
 
-from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.commit_table import CommitRow, CommitTable, CommitTopic
-from raftkafka.model.encoding.kafka_types import FlexibleWriter, Writer
+from raftkafka.model.encoding.kafka_types import PIECE_MAX_BYTES, UUID_BYTES, malformed
 from raftkafka.model.errors import ErrorCode, ProtocolError
-from raftkafka.model.ids import NO_TOPIC_ID
-from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.wire.kafka.api import Api, TopicNames, body_reader, request_reader, response_writer
+from raftkafka.model.ids import NO_EPOCH, NO_TOPIC_ID
+from raftkafka.model.slices import pause
+from raftkafka.wire.kafka.api import TopicNames
 from raftkafka.wire.kafka.cursor import Cursor
-from raftkafka.wire.kafka.layout import ERROR, INT32, INT64, NEVER, STRING, UUID, Field, Structure, With, rows
+from raftkafka.wire.kafka.output import Output
 
-BY_ID: Final = 10
-"""The first version that identifies topics by id instead of by name."""
-OVERSIZED_COMMIT: Final = ErrorCode.INVALID_COMMIT_OFFSET_SIZE, ErrorCode.UNKNOWN_SERVER_ERROR, NEVER
+LOW: Final = 1
+FLEXIBLE: Final = 8
+HIGH: Final = 10
+OVERSIZED: Final = ErrorCode.INVALID_COMMIT_OFFSET_SIZE, ErrorCode.UNKNOWN_SERVER_ERROR
 """Kafka has no code of its own for a commit that exceeds `max.message.bytes` of the offsets topic."""
 
-_HEAD: Final = Struct(">ii")
-_FLEXIBLE_HEAD: Final = Struct(">iix")
-"""The size, the correlation id, and no tagged fields."""
+_RETENTION_FROM: Final = 2
+"""Before, each row has a timestamp instead."""
+_THROTTLE_FROM: Final = 3
+_RETENTION_UNTIL: Final = 4
+_EPOCH_FROM: Final = 6
+_INSTANCE_FROM: Final = 7
+_BY_ID_FROM: Final = 10
+
+_ROWS_AT_ONCE: Final = 16
+_NONE: Final = ErrorCode.NONE
 
 
-def read(frame: memoryview, names: TopicNames, elements_max: int) -> CommitTable:
-    """Decode one whole frame. May pause. Raises ProtocolError."""
-    head = Cursor(frame)
-    head.read_head(0, len(frame))
-    version = head.version
-    if not OFFSET_COMMIT.low <= version <= OFFSET_COMMIT.high:
+def read(given: Cursor, names: TopicNames, elements_max: int) -> CommitTable:
+    """Decode the request whose head `given` has read. May pause."""
+    version = given.version
+    if not LOW <= version <= HIGH:
         raise ProtocolError(f"version {version} of OffsetCommit is not served")
-    given = body_reader(frame[head.at :], version, version >= OFFSET_COMMIT.flexible, elements_max)
-    table: CommitTable = request_reader(OFFSET_COMMIT, version)(given)
-    table.kafka_version, table.client_id, table.envelope = version, head.client_id, head.correlation_id
-    if version >= BY_ID:
-        _add_names(table, names)
+    given.begin_body(version >= FLEXIBLE, elements_max)
+    group_id, generation_id, member_id = _string(given, False), given.int32(), _string(given, False)
+    instance_id = _string(given, True) if version >= _INSTANCE_FROM else None
+    table = CommitTable(group_id, generation_id, member_id, instance_id)  # type: ignore[arg-type]
+    table.kafka_version, table.client_id, table.envelope = version, given.client_id, given.correlation_id
+    if _RETENTION_FROM <= version <= _RETENTION_UNTIL:
+        table.retention_time_ms = given.int64()
+    for index in range(_count(given)):
+        if index:
+            pause()
+        table.add(_read_topic(given, names, table))
+    given.tags()
     return table
 
 
-def write(table: CommitTable) -> bytes:
-    """The frame of the response to a table from `read`. May pause."""
+def _read_topic(given: Cursor, names: TopicNames, table: CommitTable) -> CommitTopic:
+    if given.version >= _BY_ID_FROM:
+        topic_id: Any = given.take(UUID_BYTES).tobytes()
+        # A deleted topic has no name and is refused by its id. So is a new one, unless the node first catches up.
+        topic = CommitTopic(names.topic_name(topic_id) or "", topic_id, [])
+        table.may_be_held = table.may_be_held or not topic.name
+    else:
+        topic = CommitTopic(_string(given, False), NO_TOPIC_ID, [])
+    for index in range(1, _count(given) + 1):
+        partition, offset = given.int32(), given.int64()
+        epoch = given.int32() if given.version >= _EPOCH_FROM else NO_EPOCH
+        if given.version < _RETENTION_FROM:
+            given.int64()
+        metadata = _string(given, True)
+        topic.partitions.append(CommitRow(partition, offset, epoch, metadata))  # type: ignore[arg-type]
+        given.tags()
+        if metadata or not index % _ROWS_AT_ONCE:
+            pause()
+    given.tags()
+    return topic
+
+
+def _string(given: Cursor, is_nullable: bool) -> Any:
+    """Stricter than the cursor's own method, because these strings are stored."""
+    size = given.varint() - 1 if given.flexible else given.int16()
+    if size == -1:
+        return None if is_nullable else malformed("null in place of a string")
+    if size > PIECE_MAX_BYTES:  # decoding cannot pause
+        malformed(f"a string of more than {PIECE_MAX_BYTES} bytes")
+    try:
+        return str(given.take(size), "utf-8") if size else ""
+    except UnicodeDecodeError:
+        malformed("a string is not UTF-8")
+
+
+def _count(given: Cursor) -> int:
+    """The cursor takes null for an empty array. The first byte tells them apart."""
+    start = given.at
+    count = given.count()
+    if not count and (not given.data[start] & 1 if given.flexible else given.data[start]):
+        malformed("null in place of an array")
+    return count
+
+
+def write(table: CommitTable, out: Output) -> bytes:
+    """The frame of the response. It pauses only if the table may."""
     version = table.kafka_version
-    out, head = (FlexibleWriter(), _FLEXIBLE_HEAD) if version >= OFFSET_COMMIT.flexible else (Writer(), _HEAD)
-    response_writer(OFFSET_COMMIT, version)(out, table)
-    body = out.done()
-    return head.pack(head.size - 4 + len(body), table.envelope) + body
+    out.begin(table.envelope, version >= FLEXIBLE)  # type: ignore[arg-type]
+    if version >= _THROTTLE_FROM:
+        out.number(4, table.throttle_ms)
+    out.count(len(table.topics))
+    done = 0
+    for topic in table.topics:
+        if version >= _BY_ID_FROM:
+            out.raw(topic.topic_id)
+        else:
+            out.string(topic.name)
+        out.count(len(topic.partitions))
+        for row in topic.partitions:
+            out.number(4, row.partition)
+            out.number(2, 0 if row.error_code is _NONE else _known(row.error_code, version))
+            out.no_tags()
+            done += 1
+            if table.may_pause and not done % _ROWS_AT_ONCE:
+                pause()
+        out.no_tags()
+    out.no_tags()
+    return out.done(0)
 
 
-def _add_names(table: CommitTable, names: TopicNames) -> None:
-    """A deleted topic has no name and is refused by its id. So is a new one, unless the node first catches up."""
-    for topic in sliced_rows(table.topics):
-        topic.name = names.topic_name(topic.topic_id) or ""
-        if not topic.name:
-            table.may_be_held = True
-
-
-# As objects, for the admission of a connection's requests and for observers
-
-
-def _request(table: CommitTable, names: TopicNames, version: int) -> api.OffsetCommit:
-    if version >= BY_ID:
-        _add_names(table, names)
-    return table.request()
-
-
-def _answered(table: CommitTable, response: api.OffsetCommitResponse, names: TopicNames, version: int) -> Any:
-    if version < BY_ID:
-        return response
-    pairs = zip(table.topics, response.topics, strict=True)
-    return With(response, topics=tuple([With(told, topic_id=topic.topic_id) for topic, told in sliced(pairs)]))
-
-
-OFFSET_COMMIT: Final = Api(
-    # Kafka 4 has removed version 1. sarama 1.3x sends it by default, and reports no error if the commit fails.
-    low=1,
-    high=10,
-    flexible=8,
-    request=Structure(
-        CommitTable,
-        Field("group_id", STRING),
-        Field("generation_id", INT32),
-        Field("member_id", STRING),
-        Field("group_instance_id", STRING, since=7, nullable=7),
-        Field("retention_time_ms", INT64, since=2, until=4, default=-1),
-        rows(
-            "topics",
-            CommitTopic,
-            Field("name", STRING, until=9, default=""),
-            Field("topic_id", UUID, since=BY_ID, default=NO_TOPIC_ID),
-            rows(
-                "partitions",
-                CommitRow,
-                Field("partition", INT32),
-                Field("committed_offset", INT64),
-                Field("committed_leader_epoch", INT32, since=6, default=-1),
-                Field("commit_timestamp", INT64, until=1, default=-1),
-                Field("committed_metadata", STRING, nullable=0),
-            ),
-        ),
-    ),
-    response=Structure(
-        api.OffsetCommitResponse,
-        Field("throttle_time_ms", INT32, since=3),
-        rows(
-            "topics",
-            api.OffsetCommitTopicResponse,
-            Field("name", STRING, until=9),
-            Field("topic_id", UUID, since=BY_ID),
-            rows(
-                "partitions", api.OffsetCommitPartitionResponse, Field("partition", INT32), Field("error_code", ERROR)
-            ),
-        ),
-    ),
-    asks=_request,
-    answers=_answered,
-    errors=((ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 9), OVERSIZED_COMMIT),
-)
+def _known(code: ErrorCode, version: int) -> ErrorCode:
+    if code is ErrorCode.UNKNOWN_TOPIC_ID and version < _BY_ID_FROM:
+        return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    return OVERSIZED[1] if code is OVERSIZED[0] else code

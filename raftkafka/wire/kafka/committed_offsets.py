@@ -1,4 +1,4 @@
-"""Offsets of consumer groups: OffsetFetch (9) and OffsetDelete (47). Layer 2."""
+"""Offsets of consumer groups: OffsetCommit (8), OffsetFetch (9), OffsetDelete (47). Layer 2."""
 
 from __future__ import annotations
 
@@ -7,7 +7,9 @@ from typing import Any, Final
 from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.api.refusals import refused
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced, sliced_rows
+from raftkafka.wire.kafka import commit
 from raftkafka.wire.kafka.api import Api, TopicNames
 from raftkafka.wire.kafka.layout import (
     BOOL,
@@ -27,6 +29,51 @@ from raftkafka.wire.kafka.layout import (
 
 BY_ID: Final = 10
 """The first version that identifies topics by id instead of by name."""
+
+_COMMITTED: Final = Structure(
+    api.OffsetCommitPartition,
+    Field("partition", INT32),
+    Field("committed_offset", INT64),
+    Field("committed_leader_epoch", INT32, since=6, default=-1),
+    Field("commit_timestamp", INT64, until=1, default=-1),
+    Field("committed_metadata", STRING, nullable=0),
+)
+
+
+# For our client of other clusters. The broker's own codec is written by hand, in `commit.py`.
+OFFSET_COMMIT: Final = Api(
+    low=commit.LOW,
+    high=commit.HIGH,
+    flexible=commit.FLEXIBLE,
+    request=Structure(
+        api.OffsetCommit,
+        Field("group_id", STRING),
+        Field("generation_id", INT32),
+        Field("member_id", STRING),
+        Field("group_instance_id", STRING, since=7, nullable=7),
+        Field("retention_time_ms", INT64, since=2, until=4, default=-1),
+        rows(
+            "topics",
+            api.OffsetCommitTopic,
+            Field("name", STRING, until=9, default=""),
+            Field("topic_id", UUID, since=BY_ID, default=NO_TOPIC_ID),
+            Field("partitions", array(_COMMITTED.kind)),
+        ),
+    ),
+    response=Structure(
+        api.OffsetCommitResponse,
+        Field("throttle_time_ms", INT32, since=3),
+        rows(
+            "topics",
+            api.OffsetCommitTopicResponse,
+            Field("name", STRING, until=9),
+            Field("topic_id", UUID, since=BY_ID),
+            rows(
+                "partitions", api.OffsetCommitPartitionResponse, Field("partition", INT32), Field("error_code", ERROR)
+            ),
+        ),
+    ),
+)
 
 
 def _fetch(asked: dict[str, Any], names: TopicNames, version: int) -> api.OffsetFetch:

@@ -19,13 +19,14 @@ from raftkafka.model.api.committed_offsets import (
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import EPOCH_PER_TRANSACTION
 from raftkafka.wire.kafka.api import Api, TopicNames
-from raftkafka.wire.kafka.commit import OVERSIZED_COMMIT
+from raftkafka.wire.kafka.commit import OVERSIZED
 from raftkafka.wire.kafka.layout import (
     BOOL,
     ERROR,
     INT16,
     INT32,
     INT64,
+    NEVER,
     STRING,
     THROTTLE,
     Field,
@@ -112,7 +113,7 @@ TXN_OFFSET_COMMIT: Final = Api(
         (ErrorCode.TRANSACTION_ABORTABLE, ErrorCode.INVALID_TXN_STATE, 3),
         # Old Java producers take a loading coordinator for a fatal error (KAFKA-7296).
         (ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_NOT_AVAILABLE, 1),
-        OVERSIZED_COMMIT,
+        (*OVERSIZED, NEVER),
     ),
 )
 END_TXN: Final = Api(

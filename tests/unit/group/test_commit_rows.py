@@ -15,17 +15,15 @@ FOUND_ID = b"n" * 16
 
 def checked(limit=3, *, topic_id=NO_TOPIC_ID, is_outdated=None, transaction=None, **metadata_by_topic) -> CommitTable:
     """Each topic has two partitions, except for `unknown`. The client may not read `denied`."""
-    topics = []
+    table = CommitTable("g")
+    table.transaction = transaction
     for name, texts in metadata_by_topic.items():
-        rows = [
-            CommitRow(partition=at, committed_offset=10 + at, committed_metadata=each) for at, each in enumerate(texts)
-        ]
-        topics.append(topic := CommitTopic(name=name, topic_id=topic_id, partitions=tuple(rows)))
+        rows = [CommitRow(at, 10 + at, -1, each) for at, each in enumerate(texts)]
+        table.add(topic := CommitTopic(name, topic_id, rows))
         if name != "unknown":
             topic.found_id, topic.partition_count = FOUND_ID, 2
         if name == "denied":
             topic.deny(DENIED)
-    table = CommitTable(group_id="g", topics=tuple(topics), transaction=transaction)
     check_rows(table, metadata_max_bytes=limit, now_ms=1, is_outdated=is_outdated)
     return table
 

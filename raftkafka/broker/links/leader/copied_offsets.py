@@ -31,6 +31,7 @@ from raftkafka.model.api.share_groups import AlterShareGroupOffsets, NewStartOff
 from raftkafka.model.commit_table import CommitRow, CommitTable, CommitTopic
 from raftkafka.model.encoding.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.ports.clock import Clock
 from raftkafka.record.header import HEADER_BYTES
@@ -101,7 +102,9 @@ class OffsetCopier:
         return code, [self._write(shard, copied, each) for each in parts]
 
     def _write(self, shard: GroupShard, copied: CopiedGroup, part: Rows[str]) -> _Write:
-        table = CommitTable(group_id=copied.group_id, topics=tuple([self._topic_of(*each) for each in part]))
+        table = CommitTable(copied.group_id)
+        for name, offsets in part:
+            table.add(self._topic_of(name, offsets))
         # The source has accepted the metadata. Without its offset, the group would skip or repeat records.
         check_rows(table, metadata_max_bytes=STRING_MAX_BYTES, now_ms=self._clock.now_ms())
         encoded = shard.log.encoded(table.records)
@@ -112,7 +115,7 @@ class OffsetCopier:
 
     def _topic_of(self, name: str, offsets: Sequence[CopiedOffset]) -> CommitTopic:
         """Unlike a client, a link also commits in a topic that is being restored."""
-        topic = CommitTopic(name=name, partitions=tuple(map(_committed, offsets)))
+        topic = CommitTopic(name, NO_TOPIC_ID, [*map(_committed, offsets)])
         if (found := self._store.image.topic_by_name(name)) is not None:
             topic.found_id, topic.partition_count = found.topic_id, len(found.partitions)
         return topic
@@ -172,9 +175,4 @@ def _is_progress(own: CommittedOffset, mirror: Mirror) -> bool:
 
 
 def _committed(copied: CopiedOffset) -> CommitRow:
-    return CommitRow(
-        partition=copied.partition,
-        committed_offset=copied.offset,
-        committed_leader_epoch=COPIED_EPOCH,
-        committed_metadata=copied.metadata,
-    )
+    return CommitRow(copied.partition, copied.offset, COPIED_EPOCH, copied.metadata)

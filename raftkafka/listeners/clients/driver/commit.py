@@ -11,11 +11,14 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ProtocolError
 from raftkafka.model.table import Table
 from raftkafka.ports.sender import FramePart
+from raftkafka.wire.kafka import commit
+from raftkafka.wire.kafka.cursor import Cursor
+from raftkafka.wire.kafka.output import Output
 
 ROUND_FRAME_MAX_BYTES: Final = 12 << 10
 """A round cannot pause. This holds the most rows that it serves, each with a member id as its metadata."""
 
-# A server gets only the tables that it has made, which mypy cannot know.
+# A server gets only the tables that it has made, which mypy cannot know. Compiled code checks it.
 # mypy: disable-error-code="arg-type, assignment"
 
 
@@ -39,26 +42,35 @@ class CommitServer(Server):
 
 
 class KafkaCommitServer(CommitServer):
-    def __init__(self, context: RequestContext, session: Any, committing: Committing) -> None:
-        from raftkafka.wire.kafka import commit  # native clients must not load Kafka's codecs
+    """`output` is shared with the connections of the same round."""
 
+    def __init__(self, context: RequestContext, session: Any, committing: Committing, output: Output) -> None:
         CommitServer.__init__(self, context, session, committing)
-        self._codec = commit
+        self._names, self._output = session.names, output
+
+    def open(self, view: memoryview) -> None:
+        self._cursor = Cursor(view)
+
+    def close(self) -> None:
+        self._cursor = None
 
     def read(self, start: int, end: int, may_pause: bool) -> Table:
         if not may_pause and end - start > ROUND_FRAME_MAX_BYTES:
             raise ProtocolError("too large for a round")
-        assert self.view is not None
+        self._cursor.read_head(start, end)
         rows_max = self.session.rows_max if may_pause else ROUND_ROWS_MAX
-        return self._codec.read(self.view[start:end], self.session.names, rows_max)
+        return commit.read(self._cursor, self._names, rows_max)
 
     def write(self, table: Table) -> list[FramePart] | None:
         rows: CommitTable = table
         if rows.failure is not None and not isinstance(rows.failure, ApiError):
             raise rows.failure
-        return [self._codec.write(rows)]
+        return [commit.write(rows, Output() if rows.may_pause else self._output)]
 
 
 def new_server(driver: Any) -> Server:
-    kind = KafkaCommitServer if driver.speaks_kafka else CommitServer
-    return kind(driver.context, driver.exchange.session, driver.node.routes[OffsetCommit].committing)
+    node, session = driver.node, driver.exchange.session
+    committing = node.routes[OffsetCommit].committing
+    if driver.speaks_kafka:
+        return KafkaCommitServer(driver.context, session, committing, node.output)
+    return CommitServer(driver.context, session, committing)

@@ -12,10 +12,10 @@ from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetFetch
 from raftkafka.settings.values import Listener, NetworkSettings
 from tests.support.partitions import produce_frames
+from tests.support.protocol.commit_frames import commit_frame
 from tests.support.protocol.kafka_messages import REQUESTS, response_class
 from tests.unit.broker.groups.consumers import FOO
 from tests.unit.broker.groups.group_broker import committing
-from tests.unit.wire.kafka.commit_frames import commit_frame
 
 
 class Client(produce_frames.Client):

@@ -63,7 +63,7 @@ async def test_every_version_stores_its_fields(node, version, is_observed):
         ({"partitions": (0, 4)}, [E.NONE, UNKNOWN]),
         ({"partitions": (-1,)}, [UNKNOWN]),
         ({"partitions": ()}, []),
-        ({"partitions": (0,) * BRIEF_PARTS_MAX}, [E.NONE] * BRIEF_PARTS_MAX),
+        ({"partitions": (0,) * 2 * BRIEF_PARTS_MAX}, [E.NONE] * 2 * BRIEF_PARTS_MAX),
         ({"partitions": (0,) * 4, "metadata": "m" * (ROUND_FRAME_MAX_BYTES // 4)}, [E.NONE] * 4),
         ({"metadata": "m" * 4097}, [E.OFFSET_METADATA_TOO_LARGE]),
         ({"generation_id_or_member_epoch": 1, "member_id": "stranger"}, [E.UNKNOWN_MEMBER_ID]),

@@ -1,0 +1,29 @@
+"""An OffsetCommit from its frame through the checks of its rows to its response. An input is the frame."""
+
+import uuid
+
+from raftkafka.group.commits import check_rows
+from raftkafka.wire.kafka import commit
+from raftkafka.wire.kafka.cursor import Cursor
+from raftkafka.wire.kafka.output import Output
+from tests.fuzz.compiled.inputs import NOW_MS, exact
+from tests.support.protocol.commit_frames import commit_frame
+from tests.support.protocol.kafka_frames import ORDERS, Names
+
+MODULES = ("wire.kafka.commit", "model.commit_table", "group.commits", "listeners.clients.driver.commit")
+
+
+def seeds():
+    topics = [("orders", uuid.UUID(bytes=ORDERS), [(0, 5, 0, "é"), (9, -1, 2, None)]), ("x", uuid.UUID(int=7), [])]
+    return [commit_frame(topics, version=version, member_id="a") for version in range(commit.LOW, commit.HIGH + 1)]
+
+
+def run(content):
+    given = Cursor(exact(content))
+    given.read_head(0, len(content))
+    table = commit.read(given, Names(), 100)
+    yield table.request(), table.parts, table.may_be_held
+    for topic in table.topics:
+        topic.found_id, topic.partition_count = ORDERS, 4
+    check_rows(table, 3, NOW_MS)
+    yield table.records, table.error_code(), commit.write(table, Output())
