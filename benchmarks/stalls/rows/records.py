@@ -55,7 +55,7 @@ async def _fetch_twice(scene: Scene) -> list[Fetch]:
 
 
 async def _fetch_at_the_end(scene: Scene, protocol: str) -> None:
-    """A connection's first request takes the general way, and the next one is a plain frame."""
+    """The exchange admits a connection's first request, and the driver takes the next one directly."""
     waiting, [link] = await fetch(scene, -1, max_wait_ms=20), await scene.links(protocol, 1)
     await link.ask(waiting)
     await scene.measure([(link, [waiting])])

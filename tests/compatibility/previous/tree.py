@@ -32,6 +32,8 @@ MOVED: Final = {
     "raftkafka.cli.cluster_choice import VARIABLES": "raftkafka.operations.cluster_variables import VARIABLES"
 }
 """The undocumented names that the old tests/support imports, at their old and their present place."""
+UNUSED: Final = ("partitions/leading_node.py", "partitions/plain_frames.py", "protocol/plain_fetches.py")
+"""The files of the old tests/support that import what is gone, and that no test of the manual needs."""
 PYTEST_SETTINGS: Final = "previous.toml"
 PLUGIN: Final = "previous_outcomes"
 
@@ -60,6 +62,8 @@ def make_tree(tree: Path) -> dict[str, list[str]]:
 
 def follow_moves(tree: Path) -> None:
     """Only the scaffolding is edited. The pages and the examples must run as they were released."""
+    for name in UNUSED:
+        (tree / "tests" / "support" / name).unlink()
     for file in (tree / "tests" / "support").rglob("*.py"):
         text = file.read_text(encoding="utf-8")
         for old, new in MOVED.items():
