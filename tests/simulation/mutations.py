@@ -17,6 +17,7 @@ from raftkafka.adapters.raft.stall_allowance import StallAllowance
 from raftkafka.broker.controller.heartbeats import Heartbeats
 from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.fetch import request as fetch_request
+from raftkafka.broker.fetch.row_checks import RowChecks
 from raftkafka.broker.groups.classic_groups import ClassicGroups
 from raftkafka.broker.logs.found_logs import FoundLogs
 from raftkafka.broker.membership.registration import Registration
@@ -142,7 +143,7 @@ def ignore_the_leader_epoch() -> Bug:
 
         with (
             _replaced(append_rules, "check_leader", blind),
-            _replaced(fetch_request, "diverging", lambda _: lambda partition, wanted: None),
+            _replaced(fetch_request, "cut_for", lambda _: lambda partition, wanted, request: None),
         ):
             yield
 
@@ -218,11 +219,15 @@ def apply_twice() -> Bug:
 def serve_beyond_the_watermark() -> Bug:
     """Consumers read what is not committed."""
 
-    def commits_all(state: Any) -> bool:
-        state.high_watermark = state.log_end_offset
-        return True
+    def make(original: Any) -> Any:
+        def tell(self: RowChecks, row: Any) -> int:
+            if not self._is_follower and row.state.leader is not None:
+                row.state.high_watermark = row.state.log_end_offset
+            return original(self, row)
 
-    return _replaced(LeaderState, "hw_serves_consumers", lambda _: lambda self: commits_all(self._state))
+        return tell
+
+    return _replaced(RowChecks, "tell", make)
 
 
 def truncate_nothing() -> Bug:

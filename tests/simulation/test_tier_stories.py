@@ -9,7 +9,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from raftkafka.broker.fetch.request import FetchRequest
+from raftkafka.broker.fetch.sessions import FetchSessions
 from raftkafka.broker.tiering.segment_upload import Upload
 from raftkafka.ports.object_store import StoreError
 from tests.simulation.run import configure
@@ -155,10 +155,13 @@ def test_a_follower_serves_no_diverged_records_below_its_leaders_start(uploaded)
 
 def test_a_follower_without_a_session_that_keeps_its_records_does_not_spin(monkeypatch):
     attempts = []
-    attempt = FetchRequest.attempt
-    monkeypatch.setattr(
-        FetchRequest, "attempt", lambda self, **named: attempts.append(self.is_whole) or attempt(self, **named)
-    )
+    opened = FetchSessions.open
+
+    def counted(self, table, *given, **named):
+        attempts.append(table.session_epoch <= 0)
+        return opened(self, table, *given, **named)
+
+    monkeypatch.setattr(FetchSessions, "open", counted)
 
     async def tell(story):
         await story.stop_all()

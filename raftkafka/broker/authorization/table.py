@@ -203,7 +203,7 @@ def _check_log_dirs(access: Access, request: DescribeLogDirs, proceed: Proceed) 
 RULES: Final[Mapping[type[Request], Rule]] = {
     # Records
     Produce: in_handler,
-    Fetch: topics.check_fetch,
+    Fetch: in_handler,
     ListOffsets: topic_rows(_O.DESCRIBE),
     OffsetForLeaderEpoch: _check_epochs,
     DeleteRecords: topic_rows(_O.DELETE),

@@ -40,7 +40,7 @@ def check_cancel(access: Access, request: CancelScheduled, proceed: Proceed) -> 
 
 
 def check_fetch(access: Access, request: Request, proceed: Proceed) -> Outcome:
-    """A session and a delayed fetch outlast this check, so the handler asks each time that it reads a partition."""
+    """A share session and its delayed fetch outlast this check, so the handler asks each time that it reads a partition."""
     access.context.why_not_read = partial(_why_not_read, access.authorizer, access.api)
     return proceed(request)
 

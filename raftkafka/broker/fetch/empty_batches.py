@@ -15,11 +15,11 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
-from raftkafka.model.api.fetch import FetchPartition
 from raftkafka.model.ids import NO_EPOCH, Offset
 from raftkafka.model.slices import sliced
 from raftkafka.record.header import CONTROL, HEADER_BYTES, Buffer, read_header
 from raftkafka.record.rewrite import placeholder
+from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import walk
 from raftkafka.storage.read.log_reads import LogReads
 from raftkafka.storage.read.planned_read import PlannedRead, ReadResult
@@ -48,11 +48,18 @@ class Reader(Enum):
     """It may be kafka-go, which fails at two empty batches in a row, and returns to offset 1 if it gets no other batch."""
 
 
-def reader_of(kafka_version: int, wanted: FetchPartition) -> Reader:
+def reader_of(kafka_version: int, leader_epoch: int) -> Reader:
     """KafkaJS and kafka-go do not name their software. They send no leader epoch, and a link does."""
-    if not 0 <= kafka_version <= KAFKAJS_VERSION or wanted.current_leader_epoch != NO_EPOCH:
+    if not 0 <= kafka_version <= KAFKAJS_VERSION or leader_epoch != NO_EPOCH:
         return Reader.BY_BATCHES
     return Reader.RECORDS_ONLY if kafka_version == KAFKA_GO_VERSION else Reader.BY_RECORDS
+
+
+def liveness(reader: Reader, producers: ProducerTable, cutoff_ms: int) -> IsLive:
+    """A table that was rebuilt or copied has all producers of the log until their next expiry check."""
+    if reader is not Reader.BY_BATCHES:
+        return lambda producer_id, epoch: False
+    return lambda producer_id, epoch: producers.is_active(producer_id, epoch, cutoff_ms)
 
 
 def may_find_only_empty(planned: PlannedRead, max_bytes: int) -> bool:

@@ -20,6 +20,11 @@ class Lane:
         self._start = start
         self._queue: deque[Callable[[], None]] = deque()
 
+    @property
+    def is_gathering(self) -> bool:
+        """Whether work must pass this lane, because it is held back there."""
+        return False
+
     def add(self, work: Callable[[], None]) -> None:
         """Run `work` in slices, but not within this call. It must not raise."""
         if not self._queue:

@@ -2,7 +2,7 @@
 
 See docs/design/fetch.md.
 
-Layer 3. Followers and consumers have separate shares. Regions count too: they are read into memory if their client slows
+Followers and consumers have separate shares. Regions count too: they are read into memory if their client slows
 down. Invariants:
 
 - A share grants memory only while it is not used up, so it is exceeded by one grant at most. Beyond that, each
@@ -11,8 +11,6 @@ down. Invariants:
 - A connection has at most one place in the queue, for its oldest fetch. That fetch never waits for the memory of later
   ones, whose responses cannot leave before its own.
 """
-
-from __future__ import annotations
 
 import asyncio
 from collections import OrderedDict
@@ -71,6 +69,7 @@ class Share:
         self.holders: dict[Account, None] = {}
         self.queue: OrderedDict[Reservation, None] = OrderedDict()
         self.loop = asyncio.get_running_loop()
+        self.now = self.loop.time
         self._name = name
         self._trim = trim
         self._trims_at = 0.0
@@ -88,7 +87,7 @@ class Share:
 
     def enqueue(self, reservation: Reservation, *, first: bool) -> None:
         if self._timer is None:
-            self._served_at = self.loop.time()
+            self._served_at = self.now()
             self._timer = self.loop.call_later(STALL_S, self._close_stalled)
         self.queue[reservation] = None
         self.queue.move_to_end(reservation, last=not first)
@@ -96,16 +95,16 @@ class Share:
 
     def serve(self) -> None:
         while self.queue and (offer := self.offer()):
-            self._served_at = self.loop.time()
+            self._served_at = self.now()
             self.queue.popitem(last=False)[0].grant(offer)
 
     def trim_later(self) -> None:
-        if (now := self.loop.time()) >= self._trims_at:
+        if (now := self.now()) >= self._trims_at:
             self._trims_at = now + TRIM_AFTER_S
             self.loop.call_later(TRIM_AFTER_S, self._trim)
 
     def _close_stalled(self) -> None:
-        long_ago = self.loop.time() - STALL_S
+        long_ago = self.now() - STALL_S
         if self.queue and self._served_at <= long_ago:
             for account in [each for each in self.holders if each.unsent and each.moved_at <= long_ago]:
                 if account.cut is not None:
@@ -125,19 +124,6 @@ class Share:
 
 class Account:
     """The reservations of one connection, in the order of its requests."""
-
-    __slots__ = (
-        "batch_bytes",
-        "cut",
-        "held_bytes",
-        "is_owed",
-        "is_untried",
-        "moved_at",
-        "reservations",
-        "share",
-        "streams_until",
-        "unsent",
-    )
 
     def __init__(self, share: Share, cut: Callable[[str], None] | None) -> None:
         self.share = share
@@ -169,8 +155,6 @@ class Account:
 class Reservation:
     """The memory of one fetch. `size_bytes` is read-only, and 0 again after `release`."""
 
-    __slots__ = ("_account", "_is_unsent", "_on_grant", "_wanted_bytes", "is_allowance", "is_streaming", "size_bytes")
-
     def __init__(self, account: Account) -> None:
         self._account = account
         self._wanted_bytes = self.size_bytes = 0
@@ -178,7 +162,7 @@ class Reservation:
         self._is_unsent = False
         self.is_allowance = False
         """The share had nothing to offer. A fetch that finds more records than `size_bytes` should `wait`."""
-        self.is_streaming = account.share.loop.time() < account.streams_until
+        self.is_streaming = account.streams_until > 0 and account.share.now() < account.streams_until
         """The connection's last response was large, and the client has read it before a region would have expired."""
         account.streams_until = 0.0
         account.reservations[self] = None
@@ -263,14 +247,14 @@ class Reservation:
         if not account.unsent:
             self.moved()
         if self.size_bytes > STREAM_MIN_BYTES:
-            account.streams_until = account.share.loop.time() + TRUSTED_S
+            account.streams_until = account.share.now() + TRUSTED_S
         account.is_untried = False
         account.unsent += 1
         self._is_unsent = True
         return self
 
     def moved(self) -> None:
-        self._account.moved_at = self._account.share.loop.time()
+        self._account.moved_at = self._account.share.now()
 
     def release(self) -> None:
         account = self._account
@@ -285,11 +269,15 @@ class Reservation:
         if self.size_bytes > ALLOWANCE_BYTES:
             account.share.trim_later()
         self.shrink(0)
-        if was_oldest and account.reservations and (oldest := next(iter(account.reservations)))._on_grant is not None:
-            oldest._enqueue()
+        if was_oldest and account.reservations:
+            oldest = next(iter(account.reservations))
+            if oldest._on_grant is not None:
+                oldest._enqueue()
 
     def _is_oldest(self) -> bool:
-        return next(iter(self._account.reservations), None) is self
+        for oldest in self._account.reservations:
+            return oldest is self
+        return False
 
     def _enqueue(self) -> None:
         account = self._account

@@ -1,20 +1,7 @@
-"""The reads that a fetch defers, and the memory that records take.
-
-Layer 3.
-"""
-
-from __future__ import annotations
+"""The limits of reads, and the memory that records take."""
 
 from functools import cache
 from typing import Final
-
-from raftkafka.broker.fetch.session import FetchRow
-from raftkafka.broker.partitions.partition import Partition
-from raftkafka.model.api.fetch import FetchPartition
-from raftkafka.model.frozen import frozen
-from raftkafka.model.ids import Offset
-from raftkafka.replica.leader import LeaderState
-from raftkafka.storage.read.planned_read import PlannedRead
 
 GROUP_READS: Final = 32
 """One switch to a thread serves this many reads. The limit bounds the work on the loop, and the descriptors in use."""
@@ -23,24 +10,6 @@ COPY_MAX_BYTES: Final = 1 << 20
 
 ON_LOOP_BYTES: Final = 2 << 20
 """Reading this much takes the event loop about as long as the switches to a thread and back."""
-
-
-@frozen
-class Deferred:
-    """A read of at most `size` bytes. `planned` is None if even finding the first batch needs the device, or if the read
-    may have to pass batches without records.
-    """
-
-    row: FetchRow
-    wanted: FetchPartition
-    partition: Partition
-    leader: LeaderState | None
-    """A partition gets a new one whenever its role or its epoch changes."""
-    planned: PlannedRead | None
-    size: int
-    is_first: bool
-    local_offset: Offset
-    """The fetch offset, or the offset after the empty batches with which the store's part of the log ends."""
 
 
 @cache

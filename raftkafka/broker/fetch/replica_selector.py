@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.model.api.fetch import FetchPartition
+from raftkafka.model.fetch_table import FetchRow
 from raftkafka.model.ids import NO_NODE, NodeId
 
 
@@ -19,7 +19,7 @@ class RackAwareReplicaSelector:
         self._node_id = node_id
         self._store = store
 
-    def __call__(self, partition: Partition, wanted: FetchPartition, rack_id: str) -> NodeId:
+    def __call__(self, partition: Partition, wanted: FetchRow, rack_id: str) -> NodeId:
         """Where to read the partition, which this node leads; NO_NODE: here."""
         image, leader = self._store.image, partition.leader
         own = image.brokers.get(self._node_id)

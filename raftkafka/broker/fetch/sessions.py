@@ -11,9 +11,9 @@ from typing import Final
 
 from raftkafka.broker.fetch.session import FetchSession, Topics
 from raftkafka.metadata.image import Image
-from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.fetch_table import FetchTable
 from raftkafka.model.ids import NO_NODE, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced, sliced_rows
 from raftkafka.replica.fetch_session import FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION, next_epoch
@@ -24,7 +24,13 @@ EVICTION_S: Final = 120.0
 PARTITIONS_MAX: Final = 500_000
 """Maximum partitions across all sessions, about 150 bytes each. Beyond it, clients fetch without a session."""
 
+LIGHT_ROWS: Final = 1_000
+BY_ID_FROM: Final = 13
+"""The first version of Kafka's Fetch that has topic ids instead of names."""
+
 _NONE: Final = ErrorCode.NONE
+_NATIVE_IDS, _KAFKA_IDS, _KAFKA_NAMES = Topics.NATIVE_IDS, Topics.KAFKA_IDS, Topics.KAFKA_NAMES
+"""Looking up an enum member costs ten times as much as reading a global."""
 
 
 class FetchSessions:
@@ -59,10 +65,9 @@ class FetchSessions:
 
     def open(
         self,
-        request: Fetch,
+        request: FetchTable,
         now: float,
         *,
-        topics: Topics = Topics.NATIVE_IDS,
         user: str = ANONYMOUS,
         image: Image | None = None,
     ) -> FetchSession:
@@ -72,6 +77,7 @@ class FetchSessions:
         Raises:
             ApiError: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH, FETCH_SESSION_TOPIC_ID_ERROR.
         """
+        topics = _topics_in(request.kafka_version)
         if request.session_epoch in (FINAL_EPOCH, INITIAL_EPOCH):
             if request.session_id != NO_SESSION:
                 self._close_own(request, user)
@@ -81,7 +87,7 @@ class FetchSessions:
             raise ApiError(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
         if code := _why_not_continue(session, request, topics, user):
             raise ApiError(code)
-        self.advance(session, now)
+        self._advance(session, now)
         if session.delayed is not None:
             session.delayed.interrupt()
         if session.isolation_level != request.isolation_level:
@@ -89,43 +95,47 @@ class FetchSessions:
             session.is_behind = True  # other records may be visible now
         if session.is_behind and image is not None:
             session.catch_up(image)
-        self.update(session, request, image)
+        self._update(session, request, image)
         if self.partitions > PARTITIONS_MAX or not session.is_kept:
             self.close(session)
             raise ApiError(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
         return session
 
-    def continued_by(self, request: Fetch, topics: Topics, user: str) -> FetchSession | None:
-        """The session of an incremental request, if `open` would only `advance` and `update` it."""
+    def is_light(self, request: FetchTable, now: float) -> bool:
+        """Whether a request touches so few rows of any session, besides its own, that it needs no pause."""
         session = self._sessions.get(request.session_id)
-        if session is None or _why_not_continue(session, request, topics, user):
-            return None
+        if session is None or request.session_epoch <= INITIAL_EPOCH or session.delayed is not None:
+            return False
         if session.is_behind or session.isolation_level != request.isolation_level:
-            return None
-        return session if self.partitions + len(request.partitions) <= PARTITIONS_MAX else None
+            return False
+        if len(request.rows) > LIGHT_ROWS or (len(session.rows) > LIGHT_ROWS and session.rounds.is_due(now)):
+            return False
+        return self.partitions + len(request.rows) <= PARTITIONS_MAX
 
-    def advance(self, session: FetchSession, now: float) -> None:
+    def _advance(self, session: FetchSession, now: float) -> None:
         """Count a request, so that the session expects the next one."""
         session.epoch = next_epoch(session.epoch)
         session.last_used_at = now
         self._sessions[session.session_id] = self._sessions.pop(session.session_id)
 
-    def update(self, session: FetchSession, request: Fetch, image: Image | None) -> None:
-        """Apply the rows of an incremental request. Applying them twice changes nothing. May pause."""
-        is_native = session.topics is Topics.NATIVE_IDS
+    def _update(self, session: FetchSession, request: FetchTable, image: Image | None) -> None:
+        """Apply the rows of an incremental request. May pause."""
+        is_native = session.topics is _NATIVE_IDS
         try:
             # A partition in both lists leaves a Kafka client's session, and starts afresh in a native one.
             if not is_native:
-                session.ask(request.partitions, image)
+                session.ask(request.rows, image)
             for each in sliced_rows(request.forgotten):
                 session.forget(TopicIdPartition(each.topic_id, each.partition))
             if is_native:
-                session.ask(request.partitions, image)
+                session.ask(request.rows, image)
         finally:
             self._count(session, len(session.rows))
 
-    def _begin(self, request: Fetch, now: float, *, topics: Topics, user: str, image: Image | None) -> FetchSession:
-        count = len(request.partitions)
+    def _begin(
+        self, request: FetchTable, now: float, *, topics: Topics, user: str, image: Image | None
+    ) -> FetchSession:
+        count = len(request.rows)
         evicted: list[FetchSession] = []
         if request.session_epoch == INITIAL_EPOCH and request.replica_id != NO_NODE:
             self._make_followers_room(count, evicted)
@@ -147,7 +157,7 @@ class FetchSessions:
         if kept:
             self._sessions[session.session_id] = session
             self._count(session, count)
-        session.ask(request.partitions, image)
+        session.ask(request.rows, image)
         self._count(session, len(session.rows))
         for each in evicted:
             self.close(each)
@@ -198,7 +208,7 @@ class FetchSessions:
         self._remove(session)
         evicted.append(session)
 
-    def _close_own(self, request: Fetch, user: str) -> None:
+    def _close_own(self, request: FetchTable, user: str) -> None:
         session = self._sessions.get(request.session_id)
         if session is not None and session.replica_id == request.replica_id and session.user == user:
             self.close(session)
@@ -218,7 +228,11 @@ class FetchSessions:
             del self._sessions[session.session_id]
 
 
-def _why_not_continue(session: FetchSession, request: Fetch, topics: Topics, user: str) -> ErrorCode:
+def _topics_in(kafka_version: int) -> Topics:
+    return _KAFKA_IDS if kafka_version >= BY_ID_FROM else _KAFKA_NAMES if kafka_version >= 0 else _NATIVE_IDS
+
+
+def _why_not_continue(session: FetchSession, request: FetchTable, topics: Topics, user: str) -> ErrorCode:
     if session.replica_id != request.replica_id or session.user != user:
         return ErrorCode.FETCH_SESSION_ID_NOT_FOUND
     if session.epoch != request.session_epoch:

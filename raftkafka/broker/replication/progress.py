@@ -6,20 +6,22 @@ to that offset (I3).
 
 from __future__ import annotations
 
-from raftkafka.broker.fetch.checks import has_diverged, misses_tombstones
-from raftkafka.broker.fetch.session import FetchRow, FetchSession
+from collections.abc import Sequence
+
+from raftkafka.broker.fetch.checks import has_diverged, misses_tombstones, start_for
+from raftkafka.broker.fetch.session import FetchSession, SessionRow
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.followed import BEYOND_END, OFFER_BYTES
-from raftkafka.model.api.fetch import Fetch, FetchPartition
+from raftkafka.model.fetch_table import FetchRow, FetchTable
 from raftkafka.model.ids import NO_OFFSET, BrokerEpoch, NodeId, Offset
-from raftkafka.model.slices import sliced_rows
+from raftkafka.model.slices import sliced, sliced_rows
 
 
-def note_progress(replicas: ReplicaTable, session: FetchSession, request: Fetch) -> bool:
+def note_progress(replicas: ReplicaTable, session: FetchSession, request: FetchTable) -> bool:
     """Record the positions that a follower's request lists. Return whether it has all that is committed there."""
     rows, keeps_up = session.rows, True
-    for wanted in sliced_rows(request.partitions):
+    for wanted in sliced_rows(request.rows):
         row = rows.get((wanted.topic_id, wanted.partition))
         if row is not None and (partition := replicas.get(row.key)) is not None:
             _note(row, partition, request)
@@ -27,7 +29,16 @@ def note_progress(replicas: ReplicaTable, session: FetchSession, request: Fetch)
     return keeps_up
 
 
-def note_idle(row: FetchRow, partition: Partition, request: Fetch) -> None:
+def check_idle(rows: Sequence[SessionRow], session: FetchSession, request: FetchTable) -> None:
+    """Check partitions that the request of a follower or a consumer does not list."""
+    for row in sliced(rows):
+        if (partition := row.partition) is not None:
+            if start_for(partition, session.is_follower) != row.sent_log_start:
+                session.due[row] = None
+            _note_idle(row, partition, request)
+
+
+def _note_idle(row: SessionRow, partition: Partition, request: FetchTable) -> None:
     """Treat an unlisted partition as requested again: the follower is alive and at the same offset."""
     leader = partition.appender.leader
     if leader is None:
@@ -45,7 +56,7 @@ def note_idle(row: FetchRow, partition: Partition, request: Fetch) -> None:
         _note(row, partition, request)
 
 
-def _note(row: FetchRow, partition: Partition, request: Fetch) -> None:
+def _note(row: SessionRow, partition: Partition, request: FetchTable) -> None:
     wanted, leader = row.asked, partition.appender.leader
     if (
         leader is None
@@ -82,7 +93,7 @@ def _has_only_imported(partition: Partition) -> bool:
     return not end or partition.log.epochs.epoch_at(Offset(end - 1)) <= 0 < partition.appender.leader_epoch
 
 
-def _note_catching_up(partition: Partition, wanted: FetchPartition, request: Fetch) -> bool:
+def _note_catching_up(partition: Partition, wanted: FetchRow, request: FetchTable) -> bool:
     """False if the follower has to start again."""
     if misses_tombstones(partition, wanted, request):
         return False

@@ -19,7 +19,6 @@ from raftkafka.broker.responses.pending import Outcome, mapped
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image, QuotaEntity
 from raftkafka.metadata.quotas import CONSUMER_BYTE_RATE, PRODUCER_BYTE_RATE, REQUEST_PERCENTAGE, QuotaOf, quota_of
-from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.api.share_fetch import ShareFetch, ShareFetchResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.slices import with_own_time
@@ -145,23 +144,26 @@ class ClientQuotas:
 
     # Fetch and ShareFetch
 
-    def bounded[FetchT: Fetch | ShareFetch](self, context: RequestContext, request: FetchT) -> FetchT:
-        """The request, limited to the bytes that the quota allows across all windows."""
+    def fetch_max_bytes(self, context: RequestContext, max_bytes: int) -> int:
+        """The limit of a response, lowered to the bytes that the quota allows across all windows."""
         quota = self.limits(context).consume
-        if quota is None:
-            return request
-        most = max(1, int(quota.rate * max(1, self._num - 1) * self._size_s))
-        return request if request.max_bytes <= most else replace(request, max_bytes=most)
+        return (
+            max_bytes
+            if quota is None
+            else min(max_bytes, max(1, int(quota.rate * max(1, self._num - 1) * self._size_s)))
+        )
 
-    def on_fetched[Fetched: FetchResponse | ShareFetchResponse](
-        self, context: RequestContext, response: Fetched
-    ) -> Fetched:
-        """Count the response's bytes, and return it with its throttle time, if any."""
+    def on_fetch(self, context: RequestContext, size_bytes: int) -> int:
+        """Count the records of a response, and return the throttle time in milliseconds."""
         quota = self.limits(context).consume
-        count = sum([len(each.records) for each in response.partitions])
-        if quota is None or not count:
-            return response
-        throttle_ms = self._count(context, CONSUMER_BYTE_RATE, quota, count)
+        return 0 if quota is None or not size_bytes else self._count(context, CONSUMER_BYTE_RATE, quota, size_bytes)
+
+    def bounded(self, context: RequestContext, request: ShareFetch) -> ShareFetch:
+        most = self.fetch_max_bytes(context, request.max_bytes)
+        return request if most == request.max_bytes else replace(request, max_bytes=most)
+
+    def on_fetched(self, context: RequestContext, response: ShareFetchResponse) -> ShareFetchResponse:
+        throttle_ms = self.on_fetch(context, sum([len(each.records) for each in response.partitions]))
         return replace(response, throttle_time_ms=throttle_ms) if throttle_ms else response
 
     def _count(self, context: RequestContext, key: str, quota: QuotaOf, count: float) -> int:

@@ -15,7 +15,6 @@ from raftkafka.broker.requests.services import Routes
 from raftkafka.broker.responses.error_codes import error_of
 from raftkafka.broker.responses.pending import Outcome, Pending, adapted, mapped, outcome_of
 from raftkafka.model.api import Request, name_of, response_of
-from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.share_fetch import ShareFetch
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
@@ -111,6 +110,6 @@ class Dispatch:
     ) -> Outcome:
         """Call the handler within the client's quotas."""
         quotas = self._quotas
-        if isinstance(request, Fetch | ShareFetch):
+        if isinstance(request, ShareFetch):
             return mapped(handler(context, quotas.bounded(context, request)), partial(quotas.on_fetched, context))
         return handler(context, request)

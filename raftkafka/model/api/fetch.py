@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import field
-from typing import Annotated, Any, ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.facts import BY_PARTITION, Effect, Facts, SentBy, ServedBy
@@ -148,9 +147,3 @@ class FetchResponse(Response):
     session_id: int = 0
     reserved: Annotated[Reserved | None, KAFKA_ONLY] = field(default=None, compare=False, repr=False)
     """In no protocol: the node's memory for the records, which the connection releases when it has sent them."""
-
-
-PlainEntry = tuple[TopicId, PartitionIndex, tuple[Offset, Offset, Offset], bytes, Sequence[Any]]
-"""An entry without an error, for a plain frame: the partition; its high watermark, last stable offset and log start
-offset; the records; and the aborted transactions, each with a `producer_id` and a `first_offset`.
-"""

@@ -1,13 +1,10 @@
 """Reads whole batches from a known position, on the event loop or in threads.
 
-Layer 2. Invariants (I15): the checksum, offset and epoch of every returned batch are verified by this very read, and no
+Invariants (I15): the checksum, offset and epoch of every returned batch are verified by this very read, and no
 batch at or above the end offset is returned. A plan is void once its log was truncated or has lost a segment.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Any, Final
 
 from raftkafka.model.errors import CorruptionError, StorageError
@@ -25,25 +22,33 @@ BatchPosition = tuple[Segment, int, int]
 """A segment, the position of a batch in it, and the offset at which that batch begins unless it follows a gap."""
 
 
-# Every row of a fetch makes this and a `PlannedRead`. Keywords would triple the time of their constructors.
-@dataclass(slots=True)
 class ReadResult:
     """Zero or more consecutive whole batches. A sequential reader continues at `next_offset`."""
 
-    records: bytes | memoryview
-    """A `FileRegion` stands for them if the caller has allowed that."""
-    first_offset: Offset
-    next_offset: Offset
-    ends_segment: bool = False
-    """Whether the last batch is the last of its segment. One read of a log never spans two segments."""
-    empty_batches: int = 0
-    """How many batches have no records. A region has none of these."""
-    position: int = 0
-    """Where the batches begin in their segment, if they were read from one."""
-    unfit_bytes: int = 0
-    """If there are no records because the first batch exceeds the limit: the size of that batch."""
-    aborted: AbortedTransactions | None = None
-    """For records from the object store, the aborted transactions there. The log has those of its own records."""
+    def __init__(  # noqa: PLR0917 - compiled calls are positional
+        self,
+        records: bytes | memoryview,
+        first_offset: Offset,
+        next_offset: Offset,
+        ends_segment: bool = False,
+        empty_batches: int = 0,
+        position: int = 0,
+        unfit_bytes: int = 0,
+        aborted: AbortedTransactions | None = None,
+    ) -> None:
+        self.records = records
+        """A `FileRegion` stands for them if the caller has allowed that."""
+        self.first_offset, self.next_offset = first_offset, next_offset
+        self.ends_segment = ends_segment
+        """Whether the last batch is the last of its segment. One read of a log never spans two segments."""
+        self.empty_batches = empty_batches
+        """How many batches have no records. A region has none of these."""
+        self.position = position
+        """Where the batches begin in their segment, if they were read from one."""
+        self.unfit_bytes = unfit_bytes
+        """If there are no records because the first batch exceeds the limit: the size of that batch."""
+        self.aborted = aborted
+        """For records from the object store, the aborted transactions there. The log has those of its own records."""
 
     @property
     def has_only_empty(self) -> bool:
@@ -54,8 +59,6 @@ class Hints:
     """What the reads of one log share. `places` has the offsets at which reads have begun or ended, so that sequential
     and tail reads need no index. It says where batches are, never that they are sound.
     """
-
-    __slots__ = ("changes", "disk", "places")
 
     def __init__(self, disk: Disk) -> None:
         self.disk = disk
@@ -74,23 +77,21 @@ class Hints:
         return CorruptionError(f"{segment.path} is damaged at position {position}")
 
 
-@dataclass(slots=True)
 class PlannedRead:
     """The batches of one segment from `offset` on, not yet read. Callers set only `max_bytes`."""
 
-    hints: Hints
-    changes: int
-    offset: Any
-    segment: Segment
-    position: int
-    rules: bytes
-    available_bytes: int
-    reaches_end: bool
-    """Whether no later segment has records below the end offset."""
-    max_bytes: int = 0
-    """The limit for `read_off_loop`."""
-    read: RunRead | StorageError | CorruptionError | None = None
-    """What that function has found. `outcome` interprets it."""
+    def __init__(  # noqa: PLR0917 - compiled calls are positional
+        self, hints: Hints, offset: Any, segment: Segment, position: int, rules: bytes, stop: int, reaches_end: bool
+    ) -> None:
+        self.hints, self.changes = hints, hints.changes
+        self.offset, self.segment, self.position, self.rules = offset, segment, position, rules
+        self.available_bytes = stop - position
+        self.reaches_end = reaches_end
+        """Whether no later segment has records below the end offset."""
+        self.max_bytes = 0
+        """The limit for `read_off_loop`."""
+        self.read: RunRead | StorageError | CorruptionError | None = None
+        """What that function has found. `outcome` interprets it."""
 
     def outcome(self) -> ReadResult | None:
         """The result of `read_off_loop`. None if the plan is void or was not carried out. Raises as `read_cached`."""
@@ -101,7 +102,7 @@ class PlannedRead:
             return self._result(read, self.max_bytes)
         raise read
 
-    def read_cached(self, max_bytes: int, *, as_region: bool = False) -> ReadResult | None:
+    def read_cached(self, max_bytes: int, as_region: bool = False) -> ReadResult | None:
         """Read at most `max_bytes` now. None on a page cache miss.
 
         Raises:
@@ -119,8 +120,7 @@ class PlannedRead:
         return None if read is None else self._result(read, max_bytes)
 
     def _size(self, max_bytes: int) -> int:
-        size = max_bytes if max_bytes > HEADER_BYTES else HEADER_BYTES  # noqa: FURB136 - `max` is five times slower
-        return size if size < self.available_bytes else self.available_bytes  # noqa: FURB136
+        return min(max(max_bytes, HEADER_BYTES), self.available_bytes)
 
     def _result(self, read: RunRead, max_bytes: int) -> ReadResult:
         first_offset: Any

@@ -1,10 +1,8 @@
 """Locates the batch that contains an offset, and plans the read from there.
 
-Layer 2. The search is one generator that requests bytes, with two drivers. One serves from the page cache on the event
+The search is one generator that requests bytes, with two drivers. One serves from the page cache on the event
 loop and gives up on a miss. The other waits for the disk. Sequential readers need no search.
 """
-
-from __future__ import annotations
 
 from collections.abc import Generator
 from contextlib import suppress
@@ -99,8 +97,7 @@ class LogReader:
         if end < segment.next_offset and stop - position > SEARCH_BYTES:
             stop = self._position_of(end, segment, position)
         rules = rules_of(base_offset, end, segment.next_offset if segments.sparse else 0, self._epochs)
-        hints, reaches_end = self._hints, end <= segment.next_offset
-        return PlannedRead(hints, hints.changes, offset, segment, position, rules, stop - position, reaches_end)
+        return PlannedRead(self._hints, offset, segment, position, rules, stop, end <= segment.next_offset)
 
     def _position_of(self, end: int, segment: Segment, start: int) -> int:
         """Where the batches below `end` stop. In doubt, the size of the segment: the read itself also stops at `end`."""

@@ -27,7 +27,7 @@ cdef class Cursor:
     cpdef take(self, int64_t size)
     cpdef string(self)
     cpdef int64_t count(self) except -1
-    cdef int64_t _counted(self, int64_t count) except -1
+    cdef int64_t counted(self, int64_t count) except -1
     cpdef int64_t skip_records(self) except -1
     cpdef int tags(self) except -1
     cpdef tuple topic(self, names, bint by_id)

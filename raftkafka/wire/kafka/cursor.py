@@ -77,21 +77,6 @@ class Cursor:
         """Several numbers in a row."""
         return shape.unpack_from(self.view, self.skip(shape.size, _NUMBER))
 
-    def structures(self, size: int, count: int) -> bytes:
-        """The bytes of structures that have `size` each. In flexible versions, the last byte stands for the tagged fields."""
-        at = self.at
-        block = self.view[at : min(self.end, at + count * size)].tobytes()
-        if len(block) == count * size and not (self.flexible and block[size - 1 :: size].strip(b"\0")):
-            self.at += count * size
-            return block
-        return b"".join([self._tagged(size) for _ in sliced_rows(range(count))])
-
-    def _tagged(self, size: int) -> bytes:
-        raw = bytes(self.take(size))
-        self.at -= self.flexible
-        self.tags()
-        return raw
-
     def varint(self) -> int:
         value = 0
         for shift in range(0, 35, 7):
@@ -121,9 +106,10 @@ class Cursor:
         count = self.varint() - 1 if self.flexible else self.int32()
         if count > self.end - self.at:
             malformed("an array announces more than is there")
-        return self._counted(count) if count > 0 else 0
+        return self.counted(count) if count > 0 else 0
 
-    def _counted(self, count: int) -> int:
+    def counted(self, count: int) -> int:
+        """Charge so many elements to the limit of the request."""
         self._elements_left -= count
         if self._elements_left < 0:
             raise ProtocolError("too many topics and partitions in one request")
@@ -137,7 +123,7 @@ class Cursor:
     def tags(self) -> None:
         """Skip the tagged fields at the end of a structure."""
         if self.flexible and (count := self.varint()):
-            for _ in sliced_rows(range(self._counted(count))):
+            for _ in sliced_rows(range(self.counted(count))):
                 self.varint()
                 self.take(self.varint())
 

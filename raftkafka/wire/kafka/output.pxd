@@ -10,11 +10,14 @@ cdef int64_t _FIRST_BYTES, _KEPT_MAX_BYTES
 cdef class Output:
     cdef unsigned char[::1] _buffer
     cdef object _view
+    cdef list _inserts
     cdef readonly bint flexible
     cdef readonly int64_t size
 
     cpdef int begin(self, int64_t correlation_id, bint flexible) except -1
     cpdef bytes done(self, int64_t more_bytes)
+    cpdef list parts(self)
+    cpdef int records(self, records) except -1
     cpdef int number(self, int64_t size, int64_t value) except -1
     cpdef int count(self, int64_t count) except -1
     cpdef int string(self, str text) except -1

@@ -1,6 +1,6 @@
 """Writes the responses that are encoded by hand. It is the counterpart of `cursor.py`."""
 
-from typing import Final
+from typing import Any, Final
 
 from raftkafka.compiled import system
 
@@ -14,6 +14,8 @@ class Output:
     def __init__(self) -> None:
         self.flexible = False
         self.size = 0
+        self._inserts: list[tuple[int, Any]] = []
+        """The records of the frame, each with its position in the buffer."""
         self._allocate(_FIRST_BYTES)
 
     def begin(self, correlation_id: int, flexible: bool) -> None:
@@ -21,6 +23,8 @@ class Output:
         if len(self._buffer) > _KEPT_MAX_BYTES:
             self._allocate(_FIRST_BYTES)
         self.flexible, self.size = flexible, 4
+        if self._inserts:
+            self._inserts = []
         self.number(4, correlation_id)
         self.no_tags()
 
@@ -28,6 +32,24 @@ class Output:
         """The frame. Its size includes `more_bytes`, which the caller sends from elsewhere."""
         self._put(0, 4, self.size - 4 + more_bytes)
         return self._view[: self.size].tobytes()
+
+    def parts(self) -> list[Any]:
+        """The frame, if it may have records."""
+        inserts, self._inserts = self._inserts, []
+        own = self.done(sum([len(records) for _, records in inserts]))
+        parts: list[Any] = []
+        start = 0
+        for at, records in inserts:
+            parts += (own[start:at], records)
+            start = at
+        return [*parts, own[start:]] if start < len(own) else parts
+
+    def records(self, records: Any) -> None:
+        """Bytes or a region, with their length. They are not copied."""
+        size = len(records)
+        self.count(size)
+        if size:
+            self._inserts.append((self.size, records))
 
     def number(self, size: int, value: int) -> None:
         """A big-endian integer of so many bytes."""

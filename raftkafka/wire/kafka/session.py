@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import ApiVersions
-from raftkafka.model.api.fetch import Fetch, FetchResponse
+from raftkafka.model.api.fetch import FetchResponse
 from raftkafka.model.api.sasl import SaslAuthenticate, SaslAuthenticateResponse
 from raftkafka.model.api.share_fetch import ShareAcknowledgeResponse, ShareFetchResponse
 from raftkafka.model.encoding.kafka_types import FlexibleWriter, Writer
@@ -124,8 +124,8 @@ class KafkaSession:
             request = asked.request()
             asked.release()
         elif key == FETCH:
-            cursor.begin_body(version >= fetch.FLEXIBLE, self.rows_max)
-            asked, request = fetch.read(cursor, version, names, ())
+            asked = fetch.read(cursor, names, self.rows_max)
+            request = asked.request()
         elif key == OFFSET_COMMIT:
             asked = commit.read(cursor, names, self.rows_max)
             request = asked.request()
@@ -187,13 +187,9 @@ class KafkaSession:
         if key == FETCH:
             if isinstance(response, ApiError):
                 response = FetchResponse(error_code=response.code, partitions=())
-            assert isinstance(response, FetchResponse)
-            assert isinstance(incoming.request, Fetch)
-            body = fetch.write(
-                incoming.asked, incoming.request, response, version, names=self.names, addresses=self.address
-            )
-            flexible = version >= fetch.FLEXIBLE
-        elif key in _OF_SHARE_SESSIONS:
+            incoming.asked.adopt(response)
+            return fetch.write(incoming.asked, Output(), self.names, self.address)
+        if key in _OF_SHARE_SESSIONS:
             body, flexible = self._of_share_session(incoming, response), True
         else:
             api = APIS[key]

@@ -10,10 +10,9 @@ import struct
 from operator import attrgetter
 from typing import Any, Final
 
-from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse, PlainEntry
+from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_EPOCH, NO_NODE
-from raftkafka.record.committed import without_aborted
 from raftkafka.wire.native.codec import Buffer
 from raftkafka.wire.native.fixed_width import INT32, INT64, ROWS_MAX, UINT32, UUID, FixedWidth, exactly
 
@@ -152,17 +151,6 @@ def pack_fetch_response(correlation_id: int, response: FetchResponse) -> list[Bu
     except struct.error:
         return None
     return frame
-
-
-def pack_plain_response(correlation_id: int, session_id: int, entries: list[PlainEntry]) -> bytes:
-    """The whole frame, for at most `ROWS_MAX` entries. Native clients get no aborted records, and no list of them."""
-    rows, parts, pack_row = [], [], _RESPONSE.pack_row
-    for topic_id, index, offsets, stored, aborted in entries:
-        records = without_aborted(stored, [each[:2] for each in aborted]) if aborted else stored
-        rows.append(pack_row(topic_id, index, *offsets, len(records)))
-        parts.append(records)
-    header, body = _RESPONSE.pack((correlation_id,), rows, (session_id,)), b"".join(parts)
-    return _LENGTHS.pack(4 + len(header) + len(body), len(header)) + header + body
 
 
 def unpack_fetch_response(header: memoryview, records: memoryview, correlation_id: int) -> FetchResponse | None:

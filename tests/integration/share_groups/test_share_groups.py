@@ -9,6 +9,7 @@ from random import Random
 
 import pytest
 
+from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.broker.handlers import share_fetch
 from raftkafka.client import (
     Admin,
@@ -30,7 +31,6 @@ from raftkafka.model.api.share_groups import (
     ShareGroupDescribe,
 )
 from raftkafka.model.errors import ErrorCode
-from raftkafka.storage.read.planned_read import PlannedRead
 from raftkafka.testing import Cluster
 from tests.integration.share_groups.raw_queue import (
     EARLIEST,
@@ -233,7 +233,7 @@ async def test_read_committed_delivers_neither_aborted_nor_open_transactions(que
 async def test_records_are_read_from_the_device_and_deleted_ones_are_skipped(queue, monkeypatch):
     await queue.put(*[[b"x" * 20_000]] * 4)
     a = await queue.worker("a", EARLIEST)
-    monkeypatch.setattr(PlannedRead, "read_cached", lambda self, max_bytes, **_: None)
+    monkeypatch.setattr(OsDisk, "read_cached_run", lambda self, stretch, **_: None)
     assert await a.fetch(max_bytes=1) == [(0, 0, 1)]
     assert await a.fetch((0, 0, RELEASE), max_records=1) == [(0, 0, 2)]
     await a.ack((0, 0, RELEASE))
@@ -245,7 +245,7 @@ async def test_records_are_read_from_the_device_and_deleted_ones_are_skipped(que
 async def test_a_failing_partition_delays_records_from_the_device_by_at_most_one_fetch(queue, monkeypatch):
     await queue.put(numbered(3))
     a = await queue.worker("a", EARLIEST)
-    monkeypatch.setattr(PlannedRead, "read_cached", lambda self, max_bytes, **_: None)
+    monkeypatch.setattr(OsDisk, "read_cached_run", lambda self, stretch, **_: None)
     asked = tuple(SharePartitionRow(topic_id=a.topic_id, partition=each) for each in (0, 7))
     acquired = []
     for _ in range(2):

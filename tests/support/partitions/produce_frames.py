@@ -46,7 +46,7 @@ class Client(NullProbe):
         self.received, self.counted, self.dispatched = 0, [], 0
         self.has_started = True
         driven = DrivenNode(
-            {Produce: node.handler},
+            {Produce: node.handler} | self.more_routes(),
             quotas=node.quotas,
             now_ms=lambda: NOW_MS,
             has_lease=lambda: node.has_lease,
@@ -55,7 +55,9 @@ class Client(NullProbe):
         )
         self.server = BrokerServer(
             listener=Listener(name="PLAINTEXT", host="127.0.0.1", port=0),
-            dispatch=Dispatch({Produce: self.produce}, client_quotas=node.quotas, probe=self, now=lambda: 0.0),
+            dispatch=Dispatch(
+                {Produce: self.produce} | self.more_routes(), client_quotas=node.quotas, probe=self, now=lambda: 0.0
+            ),
             settings=NetworkSettings(**network),
             node_id=1,
             cluster_secret=b"secret",
@@ -75,6 +77,9 @@ class Client(NullProbe):
             await client.send(frame())  # the job serves the first frame of an API
         client.written, client.received, client.counted, client.dispatched = b"", 0, [], 0
         return client
+
+    def more_routes(self):
+        return {}
 
     def produce(self, context, request):
         self.dispatched += 1

@@ -12,15 +12,17 @@ from raftkafka.broker.authorization.changes import ChangeRights
 from raftkafka.broker.authorization.commits import CommitRights
 from raftkafka.broker.authorization.dispatch import AuthorizedDispatch
 from raftkafka.broker.authorization.permits import Permits
+from raftkafka.broker.authorization.reading import ReadRights
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.metadata.command_codec import encode
 from raftkafka.metadata.commands import CreateTopic, InitializeCluster, RegisterBroker, UnfenceBroker
-from raftkafka.model import commit_table
+from raftkafka.model import commit_table, fetch_table
 from raftkafka.model.acl_table import AclTable
 from raftkafka.model.api import response_of
 from raftkafka.model.api.broker_lifecycle import ListenerEndpoint
 from raftkafka.model.api.cluster import Metadata, TopicMetadata
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetFetch, OffsetFetchGroupResponse
+from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.produce import Produce
 from raftkafka.model.api.share_groups import DescribedShareOffsetsGroup, DescribeShareGroupOffsets
 from raftkafka.model.api.transactions import TxnOffsetCommit
@@ -117,7 +119,20 @@ def _in_handler(node, context, request):
         return _admit_commit(node, context, request)
     if isinstance(request, Produce):
         return _admit_produce(node, context, request)
+    if isinstance(request, Fetch):
+        return _admit_fetch(node, context, request)
     return node.handle(request)
+
+
+def _admit_fetch(node, context, request):
+    table, rights = fetch_table.table_of(request), ReadRights(node.permits)
+    codes = [rights.why_not_read(context, row) for row in table.rows]
+    left = [asked for asked, code in zip(request.partitions, codes, strict=True) if not code]
+    node.handle(dataclasses.replace(request, partitions=tuple(left)))
+    for row, code in zip(table.rows, codes, strict=True):
+        row.fail(code)
+    table.entries = table.rows
+    return table.response()
 
 
 def _admit_produce(node, context, request):

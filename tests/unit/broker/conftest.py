@@ -18,6 +18,9 @@ from raftkafka.broker.controller.disk_watch import DiskWatch
 from raftkafka.broker.controller.queue import ControllerQueue
 from raftkafka.broker.coordinators.internal_topic import InternalTopic
 from raftkafka.broker.fetch.checks import FetchChecks
+from raftkafka.broker.fetch.fetching import Fetching
+from raftkafka.broker.fetch.memory import FetchMemory
+from raftkafka.broker.fetch.pacing import Pacing
 from raftkafka.broker.fetch.sessions import FetchSessions
 from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.groups.offsets_topic import offsets_topic
@@ -313,7 +316,11 @@ class World:
         self.produce = self.make_produce()
         self.sessions = FetchSessions(slots=settings.fetch_session_slots, random=Random(2))
         checks = FetchChecks(replicas=self.replicas, store=self.store)
-        self.fetch = FetchHandler(checks=checks, sessions=self.sessions, backlog=self.logs.backlog)
+        memory = FetchMemory(settings.fetch_memory_max_bytes)
+        self.fetching = Fetching(
+            checks=checks, sessions=self.sessions, backlog=self.logs.backlog, memory=memory, pacing=Pacing(self.probe)
+        )
+        self.fetch = FetchHandler(self.fetching)
 
     def make_produce(self, **changes: object) -> ProduceHandler:
         parts = {"replicas": self.replicas, "store": self.store, "clock": self.clock, "verifier": self.verifier}

@@ -12,6 +12,7 @@ import ssl
 import struct
 import time
 from random import randbytes
+from types import SimpleNamespace
 
 import pytest
 
@@ -19,7 +20,7 @@ from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.adapters.workers.sender import SENDER, senders
 from raftkafka.adapters.workers.threads import THREADS_MAX
-from raftkafka.broker.fetch.memory import FetchMemory, Reservation
+from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.listeners.clients import outlet
 from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import StorageError
@@ -57,6 +58,7 @@ class Scene:
         self.disk, self.path = disk, path
         path.write_bytes(CONTENT)
         self.file = disk.open(str(path))
+        self.moves = []
         self.memory = FetchMemory(4 << 30)
         self.answers = []
         self.clients = []
@@ -76,7 +78,10 @@ class Scene:
         reservation = self.memory.reservation(context)
         reservation.take(sum(map(len, parts)))
         rows = [FetchPartitionResponse(topic_id=bytes(16), partition=0, records=each) for each in parts]
-        return FetchResponse(partitions=tuple(rows), reserved=reservation.answered())
+        reserved = reservation.answered() and SimpleNamespace(
+            release=reservation.release, moved=lambda: self.moves.append(reservation.moved())
+        )
+        return FetchResponse(partitions=tuple(rows), reserved=reserved)
 
     @property
     def used_bytes(self):
@@ -178,9 +183,8 @@ async def test_clients_that_do_not_read_take_no_thread(serve, scene):
     assert (await frame_of(reader)).endswith(CONTENT)
 
 
-async def test_a_slow_reader_keeps_its_memory_and_counts_as_moving(serve, scene, monkeypatch):
-    moves = []
-    monkeypatch.setattr(Reservation, "moved", lambda self: moves.append(self))
+async def test_a_slow_reader_keeps_its_memory_and_counts_as_moving(serve, scene):
+    moves = scene.moves
     reader, _ = await scene.ask(await serve(scene.dispatch), scene.regions())
     size, received = await size_of(reader), bytearray()
     moves.clear()
@@ -322,8 +326,7 @@ async def test_an_error_of_the_file_is_reported_with_its_path(tmp_path):
 @pytest.mark.long
 @both_ways
 async def test_a_reader_counts_as_moving_before_its_socket_takes_more(serve, scene, monkeypatch, sender):
-    moves, loop = [], asyncio.get_running_loop()
-    monkeypatch.setattr(Reservation, "moved", lambda self: moves.append(self))
+    moves, loop = scene.moves, asyncio.get_running_loop()
     monkeypatch.setattr(outlet, "PROGRESS_EVERY_S", 0.01)
     server = await serve(scene.dispatch, sender=sender)
     scene.answers.append([CONTENT] * 40)

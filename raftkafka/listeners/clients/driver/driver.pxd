@@ -12,7 +12,7 @@ cdef class _Answer
 
 @cython.final
 cdef class Driver:
-    cdef readonly object owner, exchange, context, outlet, node, parking, finished
+    cdef readonly object owner, exchange, context, outlet, node, finished
     cdef readonly ResponseQueue responses
     cdef readonly Round round
     cdef public bint speaks_kafka, is_observed
@@ -27,12 +27,12 @@ cdef class Driver:
     cdef Server _server_for(self, view)
     cpdef take_in_round(self, Step step, list writes)
     cdef bint _is_full(self) except -1
-    @cython.locals(data="const unsigned char[::1]", at=int64_t, size=int64_t, size_max=int64_t, arrived=double)
+    @cython.locals(data="const unsigned char[::1]", at=int64_t, size=int64_t, size_max=int64_t)
     cdef bint _serve_frames(self, Server server, view, Step step, bint may_pause, bint is_admitted) except -1
     cdef bint _is_at_limit(self) except -1
     @cython.locals(answer=_Answer)
     cdef bint _serve_frame(
-        self, Server server, int64_t start, int64_t end, Step step, bint may_pause, bint is_admitted, double arrived
+        self, Server server, int64_t start, int64_t end, Step step, bint may_pause, bint is_admitted
     ) except -1
     cdef note_finished(self, _Answer answer)
     cdef _answer(self, _Answer answer, bint may_pause)

@@ -7,15 +7,16 @@ the order of their arrival, and only while no limit of the connection is reached
 
 import asyncio
 from collections import deque
+from collections.abc import Callable
 from typing import Any, Final
 
 from raftkafka.listeners.clients.driver.node import SERVERS, DrivenNode, new_server
-from raftkafka.listeners.clients.driver.parking import Parking
 from raftkafka.listeners.clients.driver.round import POLLED_MAX_S, STEP_COST, Round, Step
-from raftkafka.listeners.clients.driver.server import ROUND_ROWS_MAX, Server
+from raftkafka.listeners.clients.driver.server import Server
 from raftkafka.listeners.clients.responses import ResponseQueue, Slot
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.model.errors import ProtocolError
+from raftkafka.model.file_region import FileRegion
 from raftkafka.model.table import Table
 
 _KAFKA_KEY_AT: Final = 5
@@ -36,7 +37,6 @@ class Driver:
         self.outlet = outlet
         self.node: DrivenNode = shared.driven
         self.speaks_kafka = False
-        self.parking = Parking(self._offer_again)
         self.round: Round | None = None
         """Set while the driver has served the last frame. The connection's next bytes then join this round."""
         self.finished: deque[_Answer] = deque()
@@ -57,23 +57,21 @@ class Driver:
         for each in detached.values():
             each.detach()
         self.finished.clear()
-        self.parking.end()
 
     def release(self) -> None:
         """The connection has ended, and is detached."""
-        self.parking.release()
         self.owner = self.exchange = None
 
     # In the job
 
     def take(self, view: memoryview, is_admitted: bool) -> bool:
-        """Serve or park the first frame of `view`. False leaves it to the exchange. May pause."""
-        self.round, self.parking.is_waiting = None, False
+        """Serve the first frame of `view`. False leaves it to the exchange. May pause."""
+        self.round = None
         if (server := self._server_for(view)) is None:
             return False
         own_round = self._shared.rounds[self.context.is_node]
         step = own_round.new_step()  # rounds run during a pause
-        is_taken = self._serve_frames(server, view, step, True, is_admitted) or self.parking.is_waiting
+        is_taken = self._serve_frames(server, view, step, True, is_admitted)
         step.end()
         if is_taken and not self._is_detached:
             self.round = own_round
@@ -109,7 +107,6 @@ class Driver:
             while self.finished and self.finished[0].is_small():
                 self._answer(self.finished.popleft(), False)
             if self._buffer.unread_bytes:
-                self.parking.is_waiting = False
                 view = self._buffer.unread()
                 if not self._is_full() and (server := self._server_for(view)) is not None:
                     self._serve_frames(server, view, step, False, False)
@@ -121,17 +118,24 @@ class Driver:
             if (
                 self.outlet.backlog_bytes
                 or self.outlet.is_closed
-                or responses.reserved
                 or responses.bytes >= _LIGHT_BYTES
+                or (responses.reserved and FileRegion in map(type, responses.sendable))
             ):
                 self.owner.wake()
             else:
                 is_sent = True
-                writes.append((self.outlet.write, responses.take_joined()))
-        if self.finished or (self._buffer.unread_bytes and not self.parking.is_waiting):
+                writes.append(
+                    (self._write_records if responses.reserved else self.outlet.write, responses.take_joined())
+                )
+        if self.finished or self._buffer.unread_bytes:
             self.owner.wake()
         elif is_sent and not responses.slots and step.began - self.exchange.active_at < POLLED_MAX_S:
             step.is_answered = True
+
+    def _write_records(self, content: bytes) -> None:
+        self.outlet.write(content)
+        if not self.outlet.backlog_bytes:
+            self.responses.confirm_sent()
 
     def _is_full(self) -> bool:
         """A call costs more than to see that no limit can be reached."""
@@ -142,21 +146,15 @@ class Driver:
         if self.finished or self._buffer.unread_bytes or self.responses.sendable_bytes:
             self.owner.wake()
 
-    def _offer_again(self) -> None:
-        if self.round is None:
-            self.owner.wake()
-        else:
-            self.round.wake(self)
+    def run_in_round(self, work: Callable[[], int]) -> None:
+        """As `Round.wake`, in the round of this connection."""
+        (self.round or self._shared.rounds[self.context.is_node]).wake(work)
 
     # In both
 
     def _serve_frames(self, server: Server, view: memoryview, step: Step, may_pause: bool, is_admitted: bool) -> bool:
         """Serve the leading frames of one API. True if there was one."""
-        # A login that expires during the wait does not concern a frame that has arrived before.
-        is_parked = self.parking.since is not None
-        arrived: float = self.parking.since if is_parked else step.began  # type: ignore[assignment]
-        is_admitted = is_admitted or is_parked
-        if not is_admitted and (arrived >= self._login.served_until or not step.has_started):
+        if not is_admitted and (step.began >= self._login.served_until or not step.has_started):
             return False
         data, at = view, 0
         key_at, size_max = _KAFKA_KEY_AT if self.speaks_kafka else _NATIVE_KEY_AT, server.session.request_max_bytes
@@ -167,18 +165,16 @@ class Driver:
                 end = at + 4 + size
                 if size > size_max or end > len(data) or (self.speaks_kafka and data[at + 4]):
                     break
-                if not self._serve_frame(server, at, end, step, may_pause, is_admitted, arrived):
+                if not self._serve_frame(server, at, end, step, may_pause, is_admitted):
                     break
-                at, arrived, is_admitted = end, step.began, False
-                if self.parking.since is not None:
-                    self.parking.end()
+                at, is_admitted = end, False
                 if at == len(data) or may_pause or step.cost >= _STEP_COST or self._waits or self._is_at_limit():
                     break
         finally:
             server.close()
         if at:
             self._buffer.consume(at)
-            self.exchange.active_at = arrived
+            self.exchange.active_at = step.began
             if at >= _LIGHT_BYTES:
                 self.owner.report_held()
         return at > 0
@@ -187,7 +183,7 @@ class Driver:
         return self.responses.is_at_limit(self.outlet.backlog_bytes)
 
     def _serve_frame(  # noqa: PLR0917 - compiled calls are positional
-        self, server: Server, start: int, end: int, step: Step, may_pause: bool, is_admitted: bool, arrived: float
+        self, server: Server, start: int, end: int, step: Step, may_pause: bool, is_admitted: bool
     ) -> bool:
         context = self.context
         try:
@@ -198,7 +194,7 @@ class Driver:
         server.locate(table)
         if not is_admitted and (table.may_be_held or table.client_id != context.client_id):
             return False
-        if self.node.observers and self.parking.since is None and self._is_wanted(server):
+        if self.node.observers and self._is_wanted(server):
             return False
         context.kafka_version = table.kafka_version
         is_metered = self.node.quotas.active and not context.is_node
@@ -209,9 +205,9 @@ class Driver:
         step.count(server, self.speaks_kafka, table)
         if table.is_waiting:
             answer = table.on_done = _Answer.__new__(_Answer)
-            answer.begin(self, server, table, self.responses.reserve(server.stand_in, table, table.parts), arrived)
+            answer.begin(self, server, table, self.responses.reserve(server.stand_in, table, table.parts), step.began)
         else:
-            step.count_answer(server, table, arrived)
+            step.count_answer(server, table)
             table.may_pause = may_pause
             self._respond(server, table, None)
         if context.appending is not None:
@@ -269,8 +265,7 @@ class _Answer:
         self.driver, self.server, self.table, self.slot, self.arrived = driver, server, table, slot, arrived
 
     def is_small(self) -> bool:
-        """Errors may list a million bad records."""
-        return self.table.parts <= ROUND_ROWS_MAX and not self.table.error_code()
+        return self.server.is_small(self.table)
 
     def __call__(self) -> None:
         self.driver.note_finished(self)

@@ -18,7 +18,7 @@ cdef class Step:
     cdef int64_t _served, _succeeded
 
     cpdef count(self, Server server, bint is_kafka, Table table)
-    cpdef count_answer(self, Server server, Table table, double arrived)
+    cpdef count_answer(self, Server server, Table table)
     cpdef end(self)
 
 @cython.final
@@ -29,5 +29,5 @@ cdef class Round:
 
     cpdef Step new_step(self)
     cpdef join(self, member)
-    cpdef wake(self, member)
+    cpdef wake(self, work)
     cdef _schedule(self)

@@ -51,13 +51,13 @@ class Step:
         self._served += 1
         self.has_waits = self.has_waits or table.is_waiting
 
-    def count_answer(self, server: Server, table: Table, arrived: float) -> None:
+    def count_answer(self, server: Server, table: Table) -> None:
         """The request that was last counted has all its results."""
         code = table.error_code()
-        if code is _NONE and arrived == self.began:
+        if code is _NONE:
             self._succeeded += 1
         else:
-            self._probe.request(server.name, code, self._now() - arrived)
+            self._probe.request(server.name, code, self._now() - self.began)
 
     def end(self) -> None:
         """Report what has been counted."""
@@ -84,8 +84,8 @@ class Round:
     def __init__(self, node: DrivenNode, probe: Probe, busy_poll: BusyPoll | None, scheduler: Turns) -> None:
         self.members: deque[Member] = deque()
         """They have received bytes, or have a response to send."""
-        self.woken: deque[Member] = deque()
-        """Their parked frames may be answered now. One append can wake a thousand, so they go after the others."""
+        self.woken: deque[Callable[[], int]] = deque()
+        """The attempts of fetches that have news. One append can wake a thousand, so they go after the others."""
         self._node = node
         self._probe = probe
         self._busy_poll = busy_poll
@@ -103,8 +103,9 @@ class Round:
         if not self._is_scheduled:
             self._schedule()
 
-    def wake(self, member: Member) -> None:
-        self.woken.append(member)
+    def wake(self, work: Callable[[], int]) -> None:
+        """Run `work` soon, but not within this call. It returns its cost, and must neither pause nor raise."""
+        self.woken.append(work)
         if not self._is_scheduled:
             self._schedule()
 
@@ -129,7 +130,7 @@ class Round:
             self._busy_poll.rest()
 
     def _go_on(self) -> None:
-        """The woken frames that the turn had no time for share one job, so they do not crowd out other requests."""
+        """The woken fetches that the turn had no time for share one job, so they do not crowd out other requests."""
         with unpaused():
             self._take_step()
         if self.woken:
@@ -138,8 +139,11 @@ class Round:
     def _take_step(self) -> None:
         step = self.new_step()
         writes: list[Any] = []
-        while (queue := self.members or self.woken) and step.cost < STEP_COST:
-            queue.popleft().take_in_round(step, writes)
+        while (self.members or self.woken) and step.cost < STEP_COST:
+            if self.members:
+                self.members.popleft().take_in_round(step, writes)
+            else:
+                step.cost += self.woken.popleft()()
         for write, content in writes:
             write(content)
         step.end()

@@ -11,5 +11,6 @@ cdef class Server:
     cpdef Table table_of(self, request)
     cpdef locate(self, Table table)
     cpdef bint serve(self, Table table) except -1
+    cpdef bint is_small(self, Table table) except -1
     cpdef response_of(self, Table table)
     cpdef list write(self, Table table)

@@ -65,8 +65,12 @@ class Server:
         raise NotImplementedError
 
     def serve(self, table: Table) -> bool:
-        """Admit, check and act. False leaves the frame: it is parked, or must be served where it may pause."""
+        """Admit, check and act. False leaves the frame: it must be served where it may pause."""
         raise NotImplementedError
+
+    def is_small(self, table: Table) -> bool:
+        """Whether a round may encode the response. Errors may list a million bad records."""
+        return table.parts <= ROUND_ROWS_MAX and not table.error_code()
 
     def response_of(self, table: Table) -> Response | ApiError:
         raise NotImplementedError

@@ -6,7 +6,6 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.model.api import name_of, requests, response_of
-from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.wire.kafka.apis import APIS, VERSIONS
@@ -17,7 +16,7 @@ from tests.support.rights.checked import bare, checked
 from tests.support.rights.needs import NODES_ONLY
 
 OWN_KEYS_FROM = 10_000
-IN_SESSIONS = (Fetch, ShareFetch, ShareAcknowledge)
+IN_SESSIONS = (ShareFetch, ShareAcknowledge)
 """Their handlers ask for the right to each topic, which `test_on_a_node.py` shows."""
 
 

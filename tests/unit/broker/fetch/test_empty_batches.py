@@ -16,6 +16,7 @@ from raftkafka.record.build import encode_records
 from raftkafka.record.header import HEADER_BYTES, iter_headers, read_header, stamp
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.rewrite import emptied
+from raftkafka.replica import append_rules
 from raftkafka.storage.read import runs
 
 EMPTIED = 12
@@ -113,7 +114,7 @@ async def as_left_by_release_0_5(world, *replicas):
         stamp(batch, 0, offset, partition.leader_epoch)
         partition.log.append_as_follower(bytes(batch), now_ms=1_000)
     del partition.log.producers.packed[7]
-    partition.announce()
+    append_rules.announce(partition.appender, partition, 0, 0)
     await world.until(lambda: partition.log.flushed_offset == 7)
     return partition
 
@@ -133,7 +134,7 @@ async def test_an_empty_batch_of_an_old_epoch_or_of_an_expired_producer_is_needl
     partition = await as_left_by_release_0_5(world)
     del partition.log.producers.packed[8]
     partition.log.producers.note(8, epoch, 0, 0, 2, 500)
-    world.fetch.checks.expiry_cutoff_ms = lambda: cutoff_ms
+    world.fetching.checks.expiry_cutoff_ms = lambda: cutoff_ms
     assert await offsets_in(ask(world, partition, 0)) == [0, *[2] * stays, 5, 6]
 
 

@@ -46,7 +46,7 @@ class Client:
 async def backlog(world, monkeypatch):
     monkeypatch.setattr(memory, "GRANT_MIN_BYTES", GRANT)
     monkeypatch.setattr(memory, "ALLOWANCE_BYTES", 1_500)
-    world.fetch.memory = FetchMemory(SHARE * 4 // 3)
+    world.fetching.memory = FetchMemory(SHARE * 4 // 3)
     world.start_brokers(1, 2)
     world.run()
     partition = await world.leading("orders", 1)
@@ -56,7 +56,7 @@ async def backlog(world, monkeypatch):
 
 
 def consumers(world):
-    return world.fetch.memory.statistics()[0]
+    return world.fetching.memory.statistics()[0]
 
 
 def fill(world, partition) -> list[Client]:

@@ -16,6 +16,7 @@ from raftkafka.record.build import encode_records
 from raftkafka.record.header import HEADER_BYTES, TRANSACTIONAL, iter_headers, read_header, stamp
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.rewrite import emptied, placeholder, rebuild
+from raftkafka.replica import append_rules
 from raftkafka.storage.read import runs
 from raftkafka.storage.read.planned_read import ReadResult
 from tests.support.example_counts import examples
@@ -66,7 +67,7 @@ class Log:
                     self.batches.append(bytes(batch))
                     self.records += [offset] * (len(batch) > HEADER_BYTES)
                     self.sequences += [offset] * (kind == "of a producer")
-        self.partition.announce()
+        append_rules.announce(self.partition.appender, self.partition, 0, 0)
 
 
 class Store:

@@ -14,7 +14,7 @@ from raftkafka.model.ids import NO_NODE, NodeId
 async def orders(world):
     world.start_brokers(1, 2, 3)
     world.run()
-    world.fetch.checks.select_replica = RackAwareReplicaSelector(node_id=NodeId(1), store=world.store)
+    world.fetching.checks.select_replica = RackAwareReplicaSelector(node_id=NodeId(1), store=world.store)
     partition = await world.leading("orders", 1, 2, 3)
     world.send(partition, acks=1)
     await world.until(lambda: partition.log.flushed_offset == 1)

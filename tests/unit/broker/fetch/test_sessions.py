@@ -9,10 +9,11 @@ from random import Random
 import pytest
 
 from raftkafka.broker.fetch import sessions as fetch_sessions
+from raftkafka.broker.fetch.fetching import RELEASE_AFTER_S
 from raftkafka.broker.fetch.sessions import EVICTION_S, FetchSessions
-from raftkafka.broker.handlers.fetch import RELEASE_AFTER_S
 from raftkafka.model.api.fetch import Fetch, FetchPartition
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.fetch_table import table_of
 from raftkafka.model.ids import NO_EPOCH, NO_NODE, NodeId, PartitionIndex, TopicId
 from tests.unit.broker.fetch.asker import Asker, names
 
@@ -69,7 +70,7 @@ async def test_the_watermark_is_told_again_in_a_new_epoch(world, topics, followe
 
 async def test_the_watermark_of_a_tiered_log_is_told_again_for_a_repeated_row(world, topics, follower):
     """The follower has dropped the response, because it waits for the store."""
-    topics[0].log.appender.config = replace(topics[0].log.config, is_tiered=True)
+    topics[0].log.appender.configure(replace(topics[0].log.config, is_tiered=True))
     for _ in range(3):
         (told,) = follower.ask(follower.row(topics[0], 0)).partitions
         assert told.high_watermark == 0
@@ -287,7 +288,7 @@ def whole(partitions: int = 1, *, replica: int = NO_NODE, session_id: int = 0, e
         FetchPartition(topic_id=TopicId(b"t" * 16), partition=PartitionIndex(number), fetch_offset=0)
         for number in range(partitions)
     )
-    return Fetch(replica_id=NodeId(replica), session_id=session_id, session_epoch=epoch, partitions=rows)
+    return table_of(Fetch(replica_id=NodeId(replica), session_id=session_id, session_epoch=epoch, partitions=rows))
 
 
 def test_without_slots_there_are_no_sessions():

@@ -301,7 +301,7 @@ async def test_librdkafka_is_paced_from_its_pause_until_it_has_caught_up(
     if cold:
         monkeypatch.setattr(orders.log.reads, "plan_read", lambda *args, **kwargs: None)
     counted = []
-    monkeypatch.setattr(world.fetch._probe, "fetch_paced", counted.append)
+    monkeypatch.setattr(world.probe, "fetch_paced", counted.append)
     context = RequestContext(listener="PLAINTEXT", client_address="test", kafka_version=16, software=(software, "1"))
     delayed = []
     for offset in range(6):
@@ -371,5 +371,5 @@ async def test_a_fault_in_a_woken_fetch_is_heard_by_who_waits(world, orders, mon
     with pytest.raises(InvariantViolationError) as raised:
         await waiting
     assert raised.value is fault
-    assert world.fetch.memory.statistics()[0].used_bytes == 0
+    assert world.fetching.memory.statistics()[0].used_bytes == 0
     assert waiters(orders) == 0

@@ -21,7 +21,7 @@ async def start(world, *, run: bool = True) -> None:
     world.store._listeners.clear()
     world.logs = world.open_log_dirs()
     world.replicas = ReplicaTable()
-    world.produce, world.fetch.checks.replicas = world.make_produce(), world.replicas
+    world.produce, world.fetching.checks.replicas = world.make_produce(), world.replicas
     world.reconciler = world.make_reconciler()
     if run:
         world.run()

@@ -29,7 +29,7 @@ async def orders(world):
     world.run()
     partition = await world.leading("orders", 1, 2, leader_replication_throttled_replicas="0:1")
     leader = throttle(world, "leader", len(world.batch()))
-    world.fetch.checks.throttle = lambda: leader
+    world.fetching.checks.throttle = lambda: leader
     for _ in range(10):
         world.send(partition, acks=1)
     await world.until(lambda: partition.log.flushed_offset == 10)

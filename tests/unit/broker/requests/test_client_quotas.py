@@ -8,11 +8,10 @@ from raftkafka.broker.requests.client_quotas import CLIENTS_MAX, THROTTLE_MAX_S,
 from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.metadata.commands import AlterClientQuotas
-from raftkafka.model.api.fetch import Fetch, FetchPartitionResponse, FetchResponse
 from raftkafka.model.api.produce import ProduceResponse
 from raftkafka.model.api.share_fetch import ShareFetch, ShareFetchPartitionResponse, ShareFetchResponse
 from raftkafka.model.context import RequestContext
-from raftkafka.model.ids import PartitionIndex, TopicId
+from raftkafka.model.ids import TopicId
 
 TOPIC = TopicId(b"t" * 16)
 
@@ -77,12 +76,6 @@ def client(client_id="app") -> RequestContext:
     return RequestContext(listener="PLAINTEXT", client_address="test", client_id=client_id)
 
 
-def fetched(size: int) -> FetchResponse:
-    return FetchResponse(
-        partitions=(FetchPartitionResponse(topic_id=TOPIC, partition=PartitionIndex(0), records=bytes(size)),)
-    )
-
-
 async def test_without_quotas_there_is_nothing_to_do(office):
     assert not office.quotas.active
     quota(office, client_id="app", producer=100)
@@ -141,14 +134,10 @@ async def test_a_quota_of_a_typing_error_holds_nobody_for_days(office):
 async def test_a_fetch_asks_for_no_more_than_the_windows_may_have_and_is_counted(office):
     quota(office, client_id="app", consumer=100)
     context = client()
-    asked = Fetch(partitions=(), max_bytes=1 << 20)
-    assert office.quotas.bounded(context, asked).max_bytes == 1_000
-    assert office.quotas.bounded(client("other"), asked) is asked
-    assert office.quotas.on_fetched(context, fetched(900)).throttle_time_ms == 0
-    assert office.quotas.on_fetched(context, fetched(900)).throttle_time_ms == 8_000
+    assert office.quotas.fetch_max_bytes(context, 1 << 20) == 1_000
+    assert office.quotas.fetch_max_bytes(client("other"), 1 << 20) == 1 << 20
+    assert [office.quotas.on_fetch(context, size) for size in (900, 900, 0)] == [0, 8_000, 0]
     assert context.throttled_s == pytest.approx(8.0)
-    empty = fetched(0)
-    assert office.quotas.on_fetched(context, empty) is empty
 
 
 @pytest.mark.long
@@ -173,27 +162,8 @@ async def test_share_fetches_and_fetches_have_one_quota(office):
         row = ShareFetchPartitionResponse(topic_id=TOPIC, partition=0, records=bytes(request.max_bytes))
         return ShareFetchResponse(partitions=(row,))
 
-    routes = {ShareFetch: share_fetch, Fetch: lambda context, request: fetched(500)}
-    dispatch = Dispatch(routes, client_quotas=office.quotas, probe=office.probe, now=lambda: 0.0)
+    dispatch = Dispatch({ShareFetch: share_fetch}, client_quotas=office.quotas, probe=office.probe, now=lambda: 0.0)
     quota(office, client_id="app", consumer=100)
-    dispatch(context := client(), Fetch(partitions=()))
+    office.quotas.on_fetch(context := client(), 500)
     told = dispatch(context, ShareFetch(group_id="g", member_id="m", session_epoch=0))
     assert (len(told.partitions[0].records), told.throttle_time_ms, context.throttled_s) == (1_000, 5_000, 5)
-
-
-async def test_dispatch_throttles_clients_and_never_nodes(office):
-    seen = []
-
-    def handler(context, request):
-        seen.append(request)
-        return fetched(900)
-
-    dispatch = Dispatch({Fetch: handler}, client_quotas=office.quotas, probe=office.probe, now=lambda: 0.0)
-    quota(office, client_id="app", producer=100, consumer=100)
-    assert dispatch(client(), Fetch(partitions=(), max_bytes=1 << 20)).throttle_time_ms == 0
-    assert seen[-1].max_bytes == 1_000
-    assert dispatch(client(), Fetch(partitions=())).throttle_time_ms == 8_000
-    node = client()
-    node.node_id = 2
-    assert dispatch(node, Fetch(partitions=())).throttle_time_ms == 0
-    assert node.throttled_s == 0.0

@@ -41,7 +41,7 @@ async def services(world) -> Services:
         groups=world.groups,
         transactions=world.transactions,
         shares=SimpleNamespace(table=None, sessions=None, descriptions=None),
-        fetch_memory=None,
+        fetch_memory=world.fetching.memory,
         copiers=None,
         schedules=None,
         verifier=None,

@@ -13,7 +13,6 @@ from raftkafka.model.api.produce import ProducePartitionResponse, ProduceRespons
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.topics import absent_id
 from raftkafka.wire.kafka.apis import VERSIONS
-from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.session import KafkaSession
 from tests.support.protocol.kafka_frames import (
     API_VERSIONS,
@@ -235,14 +234,6 @@ def test_all_partitions_of_a_fetch_are_read(version, count):
     assert (request.session_id, request.session_epoch) == (3, 1 << 30)
     rows = [(each.partition, each.fetch_offset, each.max_bytes) for each in request.partitions]
     assert rows == [(index, 1 << 40, 100) for index in range(count)]
-
-
-def test_tagged_fields_between_structures_are_skipped():
-    rows = b"\0\1\0" + b"\0\2\1\7\2ab" + b"\0\3\0"
-    cursor = Cursor(memoryview(rows + b"\x09"), 0, flexible=True, elements_max=10)
-    assert (cursor.structures(3, 3)[1::3], cursor.int8()) == (b"\1\2\3", 9)
-    with pytest.raises(ProtocolError):
-        Cursor(memoryview(rows[:-1]), 0, flexible=True, elements_max=10).structures(3, 3)
 
 
 def test_a_topic_that_is_gone_is_not_remembered():
