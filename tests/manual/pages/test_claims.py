@@ -54,10 +54,10 @@ CLAIMS: Final = {
     "has the record on disk": [
         "simulation/test_durability.py::test_by_default_acks_all_survives_a_power_failure_of_every_replica"
     ],
-    # The benchmarks measure the rates. These tests show that writes take the compiled paths that the rates rest on.
+    # The benchmarks measure the rates. These tests show that writes are served in rounds, which the rates rest on.
     "Speed": [
-        "unit/broker/partitions/test_rows.py::test_plain_rows_need_no_append_in_python",
-        "unit/listeners/test_plain_frames.py::test_plain_frames_need_no_dispatch",
+        "unit/listeners/test_produce_round.py::test_a_round_answers_all_producers_without_their_jobs",
+        "unit/listeners/test_produce_frames.py::test_every_version_is_served_and_counted_once",
     ],
     # These read the files. Running the units and the chart needs systemd and Helm, and is left to the higher levels.
     "runs under systemd": ["unit/deploy/test_deploy.py::test_nothing_strands_a_node_but_its_settings"],

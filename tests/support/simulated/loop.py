@@ -21,8 +21,6 @@ from raftkafka.broker.turns import FIRST_SLICE_S, OF_PROCESS, Turns
 
 LOOK_S = FIRST_SLICE_S / 3
 """What each look at a scheduler's clock costs, so that small work pauses here as large work does in a real node."""
-RESUMES_AT_ONCE = True
-"""If false, a process that goes on after a pause meets each waiting event and timer only when nothing else is ready."""
 CANCELLED_MAX = 2_000
 """Cancelled timers are purged from the heap when there are this many and they are the majority."""
 
@@ -116,7 +114,6 @@ class SimLoop(asyncio.BaseEventLoop):
         self.network: Network
         self.errors: list[tuple[str, str, BaseException | None]] = []
         self._heap: list[tuple[float, int, Timer]] = []
-        self._overdue: deque[asyncio.Handle] = deque()
         self._number = 0
         self._cancelled = 0
         self._all_tasks: list[Incarnation] = []
@@ -162,9 +159,7 @@ class SimLoop(asyncio.BaseEventLoop):
     def _run_once(self) -> None:
         """One iteration: run the callbacks that are due; the seed chooses the order of the processes."""
         ready, heap = self._ready, self._heap
-        if not ready and self._overdue:
-            ready.append(self._overdue.popleft())
-        elif not ready:
+        if not ready:
             while heap and heap[0][2]._cancelled:
                 heapq.heappop(heap)
                 self._cancelled -= 1
@@ -238,8 +233,7 @@ class SimLoop(asyncio.BaseEventLoop):
         backlog, incarnation.backlog = incarnation.backlog, deque()
         timers = [each for each in backlog if type(each) is Timer]
         arrived = [each for each in backlog if type(each) is not Timer]
-        for each in timers + arrived if timers_first else arrived + timers:
-            (self._ready if RESUMES_AT_ONCE or type(each) is Soon else self._overdue).append(each)
+        self._ready.extend(timers + arrived if timers_first else arrived + timers)
 
     def _make_task(self, loop: Any, coroutine: Any, **kwargs: Any) -> asyncio.Task[Any]:
         task = asyncio.Task(coroutine, loop=loop, **kwargs)
