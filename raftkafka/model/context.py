@@ -32,12 +32,15 @@ class MeteredClient:
 
 
 class Granted:
-    """What one user is known to be allowed, under one image and one set of ACLs."""
+    """What one user is known to be allowed, under one image and one set of ACLs.
 
-    __slots__ = ("_image", "_principal", "_rights", "group_id", "readable", "transactional_id", "writable")
+    It knows both by their numbers, because an idle connection would otherwise keep them alive.
+    """
 
-    def __init__(self, image: object, rights: object, principal: str) -> None:
-        self._image, self._rights, self._principal = image, rights, principal
+    __slots__ = ("_applied_index", "_generation", "_principal", "group_id", "readable", "transactional_id", "writable")
+
+    def __init__(self, applied_index: int, generation: int, principal: str) -> None:
+        self._applied_index, self._generation, self._principal = applied_index, generation, principal
         self.writable: set[TopicId] = set()
         """The topics that the user may write to and describe."""
         self.readable: set[TopicId] = set()
@@ -47,8 +50,8 @@ class Granted:
         self.transactional_id: str | None = None
         """The last one that the user was allowed to write with."""
 
-    def holds_for(self, image: object, rights: object, principal: str) -> bool:
-        return image is self._image and rights is self._rights and principal == self._principal
+    def holds_for(self, applied_index: int, generation: int, principal: str) -> bool:
+        return applied_index == self._applied_index and generation == self._generation and principal == self._principal
 
 
 @dataclass(slots=True, kw_only=True)

@@ -36,12 +36,15 @@ class Authorizer:
         self._settings = settings
         self._now = now
         self._refusals = Refusals()
+        self.generation = 0
+        """Counts the changes of the ACLs."""
         self._adopt(store.image)
         store.subscribe(self._on_change)
 
     def _adopt(self, image: Image) -> None:
+        self.generation += 1
         self._acls = image.acls
-        self.rights = Rights(
+        self._rights = Rights(
             image.acls, super_users=self._settings.super_users, allow_without_acls=self._settings.allow_without_acls
         )
         self._decisions: dict[tuple[tuple[str, ...], str, int, int], tuple[dict[str, bool], Callable[[str], bool]]] = {}
@@ -73,7 +76,7 @@ class Authorizer:
         if self._weight >= DECISIONS_MAX:
             self._decisions, self._weight, known = {}, 0, None
         if known is None:
-            known = self._decisions[key] = {}, self.rights.test_for(caller_of(context), operation, resource_type)
+            known = self._decisions[key] = {}, self._rights.test_for(caller_of(context), operation, resource_type)
             self._weight += TEST_WEIGHT
         decisions, test = known
         decision = test(name)
@@ -84,7 +87,7 @@ class Authorizer:
 
     def visible_topics(self, context: RequestContext, topics: tuple[TopicMetadata, ...]) -> tuple[TopicMetadata, ...]:
         """The topics that the caller may describe. Callers with equal rights share the result. May pause."""
-        rights, caller = self.rights, caller_of(context)
+        rights, caller = self._rights, caller_of(context)
         if context.is_node or rights.is_super_user(caller):
             return topics
         if topics is not self._listed or len(self._visible) >= LISTINGS_MAX:
@@ -103,10 +106,10 @@ class Authorizer:
 
     def is_super_user(self, context: RequestContext) -> bool:
         """Depends only on the settings, not on the metadata."""
-        return self.rights.is_super_user(caller_of(context))
+        return self._rights.is_super_user(caller_of(context))
 
     def allows_on_any(self, context: RequestContext, operation: int, resource_type: int) -> bool:
-        return context.is_node or self.rights.allows_on_any(caller_of(context), operation, resource_type)
+        return context.is_node or self._rights.allows_on_any(caller_of(context), operation, resource_type)
 
     def refused(self, context: RequestContext, operation: int, resource_type: int, name: str, *, api: str) -> None:
         """Write the refusal to the audit log."""

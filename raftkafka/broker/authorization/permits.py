@@ -37,9 +37,9 @@ class Permits:
 
     def granted(self, context: RequestContext) -> Granted:
         """What the connection is known to be allowed now. A decision that began before a pause adds to the old one."""
-        granted, image, rights = context.granted, self._store.image, self._authorizer.rights
-        if granted is None or not granted.holds_for(image, rights, context.principal):
-            granted = context.granted = Granted(image, rights, context.principal)
+        granted, index, generation = context.granted, self._store.applied_index, self._authorizer.generation
+        if granted is None or not granted.holds_for(index, generation, context.principal):
+            granted = context.granted = Granted(index, generation, context.principal)
         return granted
 
     def access(self, context: RequestContext, api: str) -> Access:

@@ -81,7 +81,9 @@ class NotingAuthorizer(Authorizer):
 
     def __init__(self, rights, **settings):
         acls = AclTable.of([each.given_to(USER, HOST) for each in rights])
-        self.store = SimpleNamespace(image=dataclasses.replace(image(), acls=acls), subscribe=lambda told: None)
+        self.store = SimpleNamespace(
+            image=dataclasses.replace(image(), acls=acls), applied_index=1, subscribe=lambda told: None
+        )
         super().__init__(settings=AuthorizerSettings(**settings), store=self.store, now=lambda: 0.0)
         self.audited = []
 

@@ -44,6 +44,7 @@ class Guard(Authorizer):
     def configure(self, configs):
         orders, foreign = SimpleNamespace(name="orders", configs=configs), SimpleNamespace(name="foreign", configs={})
         self.store.image = SimpleNamespace(topics={TOPIC_ID: orders, FOREIGN: foreign})
+        self.store.applied_index = getattr(self.store, "applied_index", 0) + 1
 
     def refused(self, context, operation, resource_type, name, *, api):
         self.audited.append(name)

@@ -28,6 +28,10 @@ class Acls:
     def __init__(self):
         self.rights, self.asked, self.audited, self.is_current = frozenset({GROUP, TOPIC}), 0, [], True
 
+    @property
+    def generation(self):
+        return hash(self.rights)
+
     def allows(self, _, operation, *resource):
         self.asked += 1
         return operation == AclOperation.READ and resource in self.rights
