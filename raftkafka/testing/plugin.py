@@ -10,7 +10,7 @@ import re
 import sys
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import ExitStack
-from importlib.machinery import ModuleSpec, PathFinder
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
@@ -165,7 +165,8 @@ class _WithoutAssertRewriting:
     @staticmethod
     def find_spec(name: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
         spec = PathFinder.find_spec(name, path) if name.startswith("raftkafka.") else None
-        return spec if spec is not None and spec.has_location else None
+        # Whether a compiled module may run is for other finders to decide.
+        return spec if spec is not None and isinstance(spec.loader, SourceFileLoader) else None
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -27,7 +27,7 @@ UNBOUNDED = {
     "adapters/system/place.py",
     "capture/loading.py",
     "cli/commands/demo/run.py",
-    "compiled/__init__.py",
+    "compiled/sources.py",
     "console/runbooks.py",
     "console/static_files.py",
     "kafka_scripts/server_stop.py",

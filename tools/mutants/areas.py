@@ -13,7 +13,7 @@ AREAS = {
     "replica": "replica metadata/election.py broker/replication/answers.py broker/replication/isr.py "
     "broker/replication/truncations.py broker/replication/progress.py",
     "partition": "broker/partitions/partition.py broker/partitions/roles.py broker/partitions/fitness.py "
-    "broker/partitions/head_rules.py broker/partitions/purgatory.py broker/produce/commits.py "
+    "broker/partitions/head_rules.py broker/produce/commits.py "
     "storage/append/truncation.py broker/logs/log_remover.py broker/logs/found_logs.py broker/logs/flusher.py",
     "transaction": "transaction storage/producers broker/transactions",
     "group": "group",

@@ -6,11 +6,11 @@ Both come from the source: a name that is imported for annotations only does not
 from __future__ import annotations
 
 import ast
-import inspect
 import pkgutil
 from collections.abc import Iterator
 from functools import cache
 from importlib import import_module
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 
@@ -67,7 +67,9 @@ def attributes(owner: type) -> tuple[str, ...]:
 
 @cache
 def _tree(module: ModuleType) -> ast.Module:
-    return ast.parse(inspect.getsource(module))
+    """A compiled module lies beside its source."""
+    path = Path(module.__file__)
+    return ast.parse(path.with_name(path.name.partition(".")[0] + ".py").read_bytes())
 
 
 @cache

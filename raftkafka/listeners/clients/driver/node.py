@@ -15,7 +15,6 @@ from raftkafka.model.api.produce import Produce
 from raftkafka.model.context import RequestContext
 
 if TYPE_CHECKING:
-    from raftkafka.listeners.clients.driver.driver import Driver
     from raftkafka.wire.kafka.output import Output
 
 
@@ -59,7 +58,7 @@ SERVERS: Final[Mapping[int, str]] = {Produce.api_key: "produce", Fetch.api_key: 
 """By the key of an API, the module of this package that serves it."""
 
 
-def new_server(api_key: int, driver: Driver) -> Server:
+def new_server(api_key: int, driver: object) -> Server:
     """A server's module is loaded with its first frame."""
     server: Server = import_module(f"{__package__}.{SERVERS[api_key]}").new_server(driver)
     return server
