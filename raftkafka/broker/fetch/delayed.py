@@ -58,7 +58,7 @@ class DelayedFetch:
         if self._waits_for_memory or (self._paused is not None and not self._is_final):
             return
         in_round = self.fetch.table.in_round
-        if in_round is None or self._woken.is_gathering:
+        if in_round is None or (self.fetch.is_follower and self._woken.is_gathering):
             self._queue(self._woken)
         elif not self._is_queued and not self._is_running:
             self._is_queued = True
@@ -107,13 +107,16 @@ class DelayedFetch:
         self._is_running = True
         try:
             if not self._is_over and not fetch.attempt(self._may_read, may_pause):
+                fetch.subscribe()
                 self._woken.add(self._attempt_in_lane)
             elif self._is_over:
                 self._abandon()
             elif fetch.lacks_memory or not (self._is_final or fetch.is_ready() or self._never_waits()):
                 self._is_running = False
+                fetch.subscribe()
                 self._wait()
             elif fetch.deferred:
+                fetch.subscribe()
                 self._stop_waiting()
                 self._reading = asyncio.ensure_future(DeferredReads(fetch).settle())
                 self._reading.add_done_callback(self._after_reading)

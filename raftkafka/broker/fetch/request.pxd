@@ -15,12 +15,14 @@ cdef class FetchRequest(FetchAnswer):
     cdef public bint is_first, is_cut_short, lacks_memory
     cdef list _rows
     cdef int64_t _at, _limit, _found_bytes, _misses
-    cdef bint _is_urgent
+    cdef bint _is_urgent, _may_pause
 
     cpdef begin(self)
     @cython.locals(rows=list, stride=int64_t, until=int64_t)
     cpdef bint attempt(self, bint may_read, bint may_pause) except -1
     cdef _begin_attempt(self, bint may_read)
+    @cython.locals(row=FetchRow, state=Appender)
+    cpdef subscribe(self)
     cpdef bint is_ready(self) except -1
     cdef bint _has_enough_rows(self) except -1
     @cython.locals(row=FetchRow, has_entry=bint, is_refused=bint)

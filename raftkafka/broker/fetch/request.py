@@ -49,7 +49,8 @@ class FetchRequest(FetchAnswer):
     def begin(self) -> None:
         """Call this before the first attempt."""
         self.max_wait_s = self.table.max_wait_ms / 1000
-        self.lacks_memory = False
+        self.lacks_memory = self._may_pause = False
+        self._at = 0
         self._rows: list[Any] | None = None
         """Those of the attempt, until it has examined all."""
 
@@ -66,6 +67,7 @@ class FetchRequest(FetchAnswer):
                 session.catch_up(self.checks.node.store.image)
             self._begin_attempt(may_read)
         rows: list[Any] = self._rows  # type: ignore[assignment]
+        self._may_pause = may_pause
         stride = slices.FEW_ROWS * _NEWS_COST if may_pause else _UNPAUSED_COST_MAX
         until = table.cost + stride
         self.checks.forget()
@@ -97,6 +99,15 @@ class FetchRequest(FetchAnswer):
         self._found_bytes = self.held_bytes = self._misses = self.downloads = self.offsets = self.size_bytes = 0
         self.lacks_memory = self.leaves_backlog = self.is_cut_short = self._is_urgent = False
         self.source.has_news = False
+
+    def subscribe(self) -> None:
+        """Call this before an attempt without a pause gives up the loop. Most are answered, and need no news."""
+        if self.session is None and not self._may_pause:
+            for index in range(self._at):
+                row = self.table.rows[index]
+                state: Appender | None = row.state
+                if state is not None:
+                    self.watch.join(state.waiting_fetches)
 
     def is_ready(self) -> bool:
         """Whether the attempt has found enough bytes, an error, or an update for a follower."""
@@ -150,7 +161,7 @@ class FetchRequest(FetchAnswer):
         state: Appender = row.state
         if row.kept is not None:
             row.kept.subscribe(row.replica)
-        elif self._found_bytes <= self.table.min_bytes:  # otherwise the fetch is certain to be answered
+        elif self._may_pause:
             self.watch.join(state.waiting_fetches)
         end = self.checks.tell(row)
         if self.is_follower:

@@ -92,8 +92,9 @@ class Output:
         self.number(1, value)
 
     def _put(self, at: int, size: int, value: int) -> None:
-        for index in range(size):
-            self._buffer[at + index] = value >> 8 * (size - 1 - index) & 0xFF
+        for index in range(at + size - 1, at - 1, -1):
+            self._buffer[index] = value & 0xFF
+            value >>= 8
 
     def _reserve(self, size: int) -> int:
         """Returns the position of so many new bytes."""
