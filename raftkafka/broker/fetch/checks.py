@@ -1,15 +1,14 @@
 """The node as its fetches see it, and the rules for rows that need more than the append state of their partition."""
 
 from collections.abc import Callable
-from typing import Final, Protocol
+from typing import Protocol
 
 from raftkafka.broker.fetch.throttle import ReplicaThrottle
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.requests.nodes_only import NodesOnly
 from raftkafka.metadata.image import Image
-from raftkafka.model.api.fetch import START_AGAIN, AbortedTransaction, EpochEndOffset, Fetch, FetchPartitionResponse
+from raftkafka.model.api.fetch import START_AGAIN, AbortedTransaction, EpochEndOffset, FetchPartitionResponse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.fetch_table import FetchRow, FetchTable
@@ -29,10 +28,6 @@ from raftkafka.storage.read.planned_read import ReadResult
 
 SelectsReplica = Callable[[Partition, FetchRow, str], NodeId]
 """Where a consumer in that rack should read this partition; NO_NODE: from the leader."""
-
-_NONE: Final = ErrorCode.NONE
-_ANY_FETCH: Final = Fetch(partitions=())
-"""It names the API in the audit log."""
 
 
 class Rights(Protocol):
@@ -69,14 +64,6 @@ class FetchChecks:
         self.select_replica = select_replica
         self.throttle = throttle
         self.expiry_cutoff_ms = expiry_cutoff_ms
-        self._nodes = NodesOnly()
-
-    def why_no_replica(self, context: RequestContext, table: FetchTable) -> ErrorCode:
-        """Only an authenticated node may fetch as a replica, and only as itself in its present incarnation (KIP-903)."""
-        if not self._nodes.admits(context, _ANY_FETCH, table.replica_id):
-            return ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-        broker = self.store.image.brokers.get(table.replica_id)
-        return ErrorCode.STALE_BROKER_EPOCH if broker is not None and table.replica_epoch < broker.epoch else _NONE
 
     def nearer(self, row: FetchRow, rack_id: str) -> NodeId:
         """The replica that the consumer should read a checked row from, or NO_NODE."""

@@ -11,14 +11,13 @@ from raftkafka.storage.append.appender cimport Appender
 cdef class Fetching:
     cdef readonly object checks, sessions, followers
     cdef public FetchMemory memory
-    cdef object _woken, _granted, _backlog, _quotas, _pacing, _loop, _now, _release
+    cdef object _woken, _granted, _quotas, _pacing, _loop, _now, _release
 
     @cython.locals(row=FetchRow, state=Appender, targets=dict, target=tuple, found=set)
     cpdef locate(self, FetchTable table)
     cpdef bint serve(self, context, FetchTable table) except -1
     cdef bint _is_metered(self, context) except -1
     cdef _serve_in_session(self, context, FetchTable table, double now)
-    cdef bint _note_progress(self, session, FetchTable table) except -1
     @cython.locals(fetch=FetchRequest, delayed=DelayedFetch, watch=ConnectionWatch)
     cdef _start(self, context, FetchTable table, session, double now, bint gathers)
     @cython.locals(row=FetchRow)

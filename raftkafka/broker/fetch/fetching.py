@@ -17,17 +17,15 @@ from raftkafka.broker.fetch.request import FetchRequest
 from raftkafka.broker.fetch.session import FetchSession
 from raftkafka.broker.fetch.sessions import FetchSessions
 from raftkafka.broker.fetch.watch import ConnectionWatch
-from raftkafka.broker.replication.gathering import Gathering
-from raftkafka.broker.replication.progress import check_idle, note_progress
-from raftkafka.broker.turns import in_reserved_slices, in_slices
+from raftkafka.broker.turns import in_slices
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.fetch_table import FetchTable
+from raftkafka.model.ids import NodeId
 from raftkafka.model.slices import sliced
 from raftkafka.replica.fetch_session import FINAL_EPOCH, NO_SESSION
-from raftkafka.replica.uncommitted import Backlog
 from raftkafka.storage.append.appender import Appender
 
 RELEASE_AFTER_S: Final = 5.0
@@ -44,6 +42,19 @@ class Quotas(Protocol):
     def on_fetch(self, context: RequestContext, size_bytes: int) -> int: ...
 
 
+class Followers(Protocol):
+    """Implemented by `replication.followers.FollowerFetches`."""
+
+    @property
+    def lane(self) -> Lane: ...
+
+    def why_not(self, context: RequestContext, table: FetchTable) -> ErrorCode: ...
+
+    def note_positions(self, session: FetchSession, table: FetchTable, now: float) -> bool: ...
+
+    def note_answer(self, follower: NodeId) -> None: ...
+
+
 class Fetching:
     """The Fetch requests of one node. `pacing` is None if no consumer is paced."""
 
@@ -52,7 +63,7 @@ class Fetching:
         *,
         checks: FetchChecks,
         sessions: FetchSessions,
-        backlog: Backlog,
+        followers: Followers,
         memory: FetchMemory,
         quotas: Quotas | None = None,
         pacing: Pacing | None = None,
@@ -60,10 +71,9 @@ class Fetching:
         self.checks = checks
         self.sessions = sessions
         self.memory = memory
+        self.followers = followers
         # Followers do not queue behind consumers, nor consumers that keep up behind those that read a backlog.
-        self.followers = Gathering(in_reserved_slices, backlog)
         self._woken, self._granted = Lane(in_slices), Lane(in_slices)
-        self._backlog = backlog
         self._quotas = quotas
         self._pacing = pacing
         self._loop = asyncio.get_running_loop()
@@ -105,7 +115,7 @@ class Fetching:
             table.max_bytes = self._quotas.fetch_max_bytes(context, table.max_bytes)  # type: ignore[union-attr]
         if not has_session:
             self._start(context, table, None, now, False)
-        elif table.replica_id >= 0 and (code := self.checks.why_no_replica(context, table)):
+        elif table.replica_id >= 0 and (code := self.followers.why_not(context, table)):
             _refuse_replica(table, code)
         else:
             self._serve_in_session(context, table, now)
@@ -121,8 +131,7 @@ class Fetching:
             table.refusal = error.code
             table.finish()
             return
-        is_incremental = table.session_epoch > 0
-        if is_incremental and table.kafka_version >= 0 and not session.rows:
+        if table.session_epoch > 0 and table.kafka_version >= 0 and not session.rows:
             # As in Kafka, a session ends with its last partition, and the request is served without one.
             self.sessions.close(session)
             table.session_id, table.session_epoch, table.forgotten = NO_SESSION, FINAL_EPOCH, ()
@@ -130,17 +139,7 @@ class Fetching:
             self._serve_in_session(context, table, now)
             return
         table.answered_session_id = session.session_id
-        gathers = table.replica_id >= 0 and self._note_progress(session, table)
-        if is_incremental and (idle := session.rounds.due(session.rows.values(), now)):
-            check_idle(idle, session, table)
-        self._start(context, table, session, now, gathers)
-
-    def _note_progress(self, session: FetchSession, table: FetchTable) -> bool:
-        """Record how far a follower is. Return whether its response should wait for further appends."""
-        uncommitted = self._backlog.appends
-        keeps_up = note_progress(self.checks.replicas, session, table)
-        may_wait = keeps_up and table.session_epoch > 0 and table.max_wait_ms > 0 and not session.hurries
-        return may_wait and self.followers.delays(table.replica_id, uncommitted)
+        self._start(context, table, session, now, self.followers.note_positions(session, table, now))
 
     def _start(
         self, context: RequestContext, table: FetchTable, session: FetchSession | None, now: float, gathers: bool
@@ -152,7 +151,7 @@ class Fetching:
         fetch = FetchRequest(self.checks, context, table, session, self.memory.reservation(context), watch)
         fetch.begin()
         if fetch.is_follower:
-            delayed = DelayedFetch(fetch, self.followers, self.followers, self._on_answer)
+            delayed = DelayedFetch(fetch, self.followers.lane, self.followers.lane, self._on_answer)
         else:
             delayed = DelayedFetch(fetch, self._woken, self._granted, self._on_answer)
         delayed.start(now, gathers)

@@ -9,6 +9,8 @@ from raftkafka.broker.fetch.fetching import Fetching
 from raftkafka.broker.fetch.pacing import Pacing
 from raftkafka.broker.fetch.replica_selector import RackAwareReplicaSelector
 from raftkafka.broker.fetch.sessions import FetchSessions
+from raftkafka.broker.replication.followers import FollowerFetches
+from raftkafka.broker.requests.nodes_only import NodesOnly
 from raftkafka.broker.requests.services import Routes, Services
 from raftkafka.broker.responses.pending import Pending
 from raftkafka.model.api.fetch import Fetch, FetchResponse
@@ -67,7 +69,7 @@ def routes(services: Services) -> Routes:
     fetching = Fetching(
         checks=checks,
         sessions=sessions,
-        backlog=services.log_dirs.backlog,
+        followers=FollowerFetches(checks, services.log_dirs.backlog, NodesOnly().admits),
         memory=services.fetch_memory,
         quotas=services.quotas,
         pacing=Pacing(services.probe) if settings.network.fetch_pacing else None,

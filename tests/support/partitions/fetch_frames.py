@@ -9,6 +9,8 @@ from raftkafka.broker.fetch.fetching import Fetching
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.fetch.sessions import FetchSessions
 from raftkafka.broker.handlers.fetch import FetchHandler
+from raftkafka.broker.replication.followers import FollowerFetches
+from raftkafka.broker.requests.nodes_only import NodesOnly
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.record.markers import Marker
 from raftkafka.settings.values import FlushPolicy
@@ -42,10 +44,11 @@ class Orders(Node):
     def __init__(self) -> None:
         super().__init__(FlushPolicy.OS, Logs().disk(), "")
         image = SimpleNamespace(topics={TOPIC_ID: SimpleNamespace(name="orders")}, partition=lambda _: None)
+        checks = FetchChecks(replicas=self.replicas, store=SimpleNamespace(image=image, subscribe=lambda _: None))
         self.fetching = Fetching(
-            checks=FetchChecks(replicas=self.replicas, store=SimpleNamespace(image=image, subscribe=lambda _: None)),
+            checks=checks,
             sessions=FetchSessions(slots=9, random=Random(1)),
-            backlog=self.backlog,
+            followers=FollowerFetches(checks, self.backlog, NodesOnly().admits),
             memory=FetchMemory(256 << 20),
             quotas=self.quotas,
         )

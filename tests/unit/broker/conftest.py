@@ -35,7 +35,9 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.produce.producing import Producing
 from raftkafka.broker.replication.fetcher import Fetchers, LeaderFetcher
+from raftkafka.broker.replication.followers import FollowerFetches
 from raftkafka.broker.replication.reconciler import Reconciler
+from raftkafka.broker.requests.nodes_only import NodesOnly
 from raftkafka.broker.transactions.coordinator import TransactionCoordinator
 from raftkafka.broker.transactions.marker_writing import MarkerSender, MarkerWriter
 from raftkafka.broker.transactions.verifying import Verifier
@@ -318,7 +320,11 @@ class World:
         checks = FetchChecks(replicas=self.replicas, store=self.store)
         memory = FetchMemory(settings.fetch_memory_max_bytes)
         self.fetching = Fetching(
-            checks=checks, sessions=self.sessions, backlog=self.logs.backlog, memory=memory, pacing=Pacing(self.probe)
+            checks=checks,
+            sessions=self.sessions,
+            followers=FollowerFetches(checks, self.logs.backlog, NodesOnly().admits),
+            memory=memory,
+            pacing=Pacing(self.probe),
         )
         self.fetch = FetchHandler(self.fetching)
 
