@@ -15,6 +15,7 @@ from raftkafka.model.api.fetch import (
     FetchResponse,
 )
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.fetch_table import table_of
 from raftkafka.model.ids import NO_EPOCH
 from raftkafka.record.build import encode_values
 from raftkafka.storage.saved_log import IMPORTED_SUFFIX
@@ -140,7 +141,7 @@ async def test_a_leader_without_records_of_its_own_gives_way_only_to_an_offer(ma
         **key._asdict(), current_leader_epoch=EPOCH, fetch_offset=3, last_fetched_epoch=0, max_bytes=max_bytes
     )
     session = SimpleNamespace(rows={key: SimpleNamespace(key=key, asked=wanted)})
-    note_progress({key: replica}, session, Fetch(replica_id=2, replica_epoch=1, partitions=(wanted,)))
+    note_progress({key: replica}, session, table_of(Fetch(replica_id=2, replica_epoch=1, partitions=(wanted,))))
     assert ids(replica.leader.isr_proposal(replica.now(), everybody)) == proposal
 
 
