@@ -11,6 +11,8 @@ import pytest
 from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.authorization.changes import ChangeRights
 from raftkafka.broker.authorization.dispatch import AuthorizedDispatch
+from raftkafka.broker.authorization.permits import Permits
+from raftkafka.broker.authorization.reading import ReadRights
 from raftkafka.broker.authorization.rules import at_controller
 from raftkafka.broker.authorization.table import CONTROLLER_RULES, RULES
 from raftkafka.broker.handlers.envelope import EnvelopeHandler
@@ -70,7 +72,11 @@ async def secured(world):
             handler, routes={}, authorizer=authorizer, store=world.store, is_current=lambda: True, settings=settings
         )(context, request)
 
-    world.checked = checked
+    world.checked, world.has_acls = checked, True
+    permits = Permits(
+        authorizer=authorizer, store=world.store, settings=world.settings, is_current=lambda: world.has_acls
+    )
+    world.fetching.checks.rights = ReadRights(permits)
     world.consensus.elect(1)
     await world.until(lambda: world.controller.active)
     return world
@@ -222,6 +228,21 @@ async def test_a_refused_move_is_audited_and_refused_sizes_are_not(secured, capl
     with pytest.raises(ApiError, match="CLUSTER_AUTHORIZATION_FAILED"):
         secured.checked(DescribeLogDirs(topics=("orders",), for_move=for_move))
     assert ["alter" in each.lower() for each in caplog.messages] == [True] * for_move
+
+
+async def test_a_fetch_waits_for_the_acls_of_a_new_node_but_not_for_ever(secured):
+    secured.run()
+    await secured.leading("orders", 1)
+    row = FetchPartition(topic_id=secured.store.topic_id("orders"), partition=0, fetch_offset=0)
+    request, secured.has_acls = Fetch(max_wait_ms=0, partitions=(row,)), False
+    with pytest.raises(ApiError) as refused:
+        await secured.fetch(replace(ANN), request)
+    assert refused.value.code is E.COORDINATOR_NOT_AVAILABLE
+    answer = secured.fetch(replace(ANN), request)
+    await asyncio.sleep(1)
+    assert not answer.done()
+    secured.has_acls = True
+    assert codes((await answer).partitions) == [E.TOPIC_AUTHORIZATION_FAILED]
 
 
 async def test_a_session_follows_the_rights_of_its_user_and_serves_no_other(secured):
