@@ -11,11 +11,59 @@ import zlib
 
 _PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
-SOURCES = sorted(
-    "raftkafka" + os.path.join(folder, name[:-4]).removeprefix(_PACKAGE).replace("/", ".")
-    for folder, _, names in os.walk(_PACKAGE)
-    for name in names
-    if name.endswith(".pxd") and not folder.endswith("/compiled")
+SOURCES = (
+    "raftkafka.adapters.disk.device_sync",
+    "raftkafka.adapters.disk.run_loop",
+    "raftkafka.broker.fetch.answer",
+    "raftkafka.broker.fetch.delayed",
+    "raftkafka.broker.fetch.fetching",
+    "raftkafka.broker.fetch.memory",
+    "raftkafka.broker.fetch.request",
+    "raftkafka.broker.fetch.row_checks",
+    "raftkafka.broker.fetch.watch",
+    "raftkafka.broker.produce.commits",
+    "raftkafka.broker.produce.producing",
+    "raftkafka.broker.produce.row_checks",
+    "raftkafka.client.producer.appending",
+    "raftkafka.group.commits",
+    "raftkafka.listeners.clients.driver.commit",
+    "raftkafka.listeners.clients.driver.driver",
+    "raftkafka.listeners.clients.driver.fetch",
+    "raftkafka.listeners.clients.driver.produce",
+    "raftkafka.listeners.clients.driver.round",
+    "raftkafka.listeners.clients.driver.server",
+    "raftkafka.listeners.clients.responses",
+    "raftkafka.model.commit_table",
+    "raftkafka.model.fetch_table",
+    "raftkafka.model.table",
+    "raftkafka.record.batch_cursor",
+    "raftkafka.record.epoch_stamps",
+    "raftkafka.record.framing",
+    "raftkafka.record.kept",
+    "raftkafka.record.key_map",
+    "raftkafka.record.layout",
+    "raftkafka.record.outline",
+    "raftkafka.record.produce_table",
+    "raftkafka.record.produced",
+    "raftkafka.record.scanning",
+    "raftkafka.record.searching",
+    "raftkafka.record.sifting",
+    "raftkafka.record.walk",
+    "raftkafka.replica.append_rules",
+    "raftkafka.replica.append_state",
+    "raftkafka.replica.producer_entry",
+    "raftkafka.replica.sequences",
+    "raftkafka.replica.waiters",
+    "raftkafka.storage.append.appender",
+    "raftkafka.storage.journal.entries",
+    "raftkafka.storage.read.planned_read",
+    "raftkafka.storage.read.runs",
+    "raftkafka.storage.segment.segment_end",
+    "raftkafka.wire.kafka.commit",
+    "raftkafka.wire.kafka.cursor",
+    "raftkafka.wire.kafka.fetch",
+    "raftkafka.wire.kafka.output",
+    "raftkafka.wire.kafka.produce",
 )
 
 RUNTIME = "raftkafka.compiled._cython"

@@ -11,8 +11,33 @@ from tests.fuzz.compiled.__main__ import TARGETS
 from tests.fuzz.compiled.sides import target_of
 from tests.support.paths import ROOT
 
-PARSE_NOTHING = {"adapters.disk.device_sync", "client.producer.appending"}
-"""The compiled modules that read no bytes from a client or a disk."""
+PARSE_NOTHING = {
+    "adapters.disk.device_sync",
+    "broker.fetch.answer",
+    "broker.fetch.delayed",
+    "broker.fetch.fetching",
+    "broker.fetch.memory",
+    "broker.fetch.request",
+    "broker.fetch.row_checks",
+    "broker.fetch.watch",
+    "broker.produce.commits",
+    "client.producer.appending",
+    "listeners.clients.driver.driver",
+    "listeners.clients.driver.fetch",
+    "listeners.clients.driver.produce",
+    "listeners.clients.driver.round",
+    "listeners.clients.driver.server",
+    "listeners.clients.responses",
+    "model.table",
+    "replica.append_rules",
+    "replica.append_state",
+    "replica.waiters",
+    "storage.journal.entries",
+    "storage.read.planned_read",
+}
+"""The compiled modules that parse no bytes from a client or a disk. The driver reads only a frame's size and key, which
+the streams of the simulator cut at every byte.
+"""
 FAULTY = """
 import ctypes
 from raftkafka.compiled.loader import obstacle
