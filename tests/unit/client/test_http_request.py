@@ -73,10 +73,30 @@ class Handler(StreamRequestHandler):
         server.has_ended.set()
 
 
+class Server(ThreadingTCPServer):
+    """It ends its connections when it closes. A client that timed out while it connected closes its socket only in a later
+    iteration of the event loop, which the test blocks until then.
+    """
+
+    def server_activate(self):
+        super().server_activate()
+        self.accepted = []
+
+    def process_request(self, request, address):
+        self.accepted.append(request)
+        super().process_request(request, address)
+
+    def server_close(self):
+        for each in self.accepted:
+            with suppress(OSError):
+                socket.socket.shutdown(each, socket.SHUT_RDWR)  # below TLS, which the handler's thread may be using
+        super().server_close()
+
+
 @contextmanager
 def serving(response, *, drip=None, tls=None):
     """A server on loopback that sends `response`, and then `drip` again and again."""
-    with ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
+    with Server(("127.0.0.1", 0), Handler) as server:
         if tls is not None:
             server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
         vars(server).update(response=response, drip=drip, requests=[], port=server.server_address[1])
