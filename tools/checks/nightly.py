@@ -118,6 +118,7 @@ PARTS = [
         ),
         needs="jars-kafka-4.4",
     ),
+    Part("streams", commands=(f"python -m tests.simulation.streams {_FRESH} --seeds 200",), is_patient=True),
     Part("chaos", commands=(f"python -m tests.integration.chaos.run {_FRESH} --rounds 1",)),
     Part("registrations", commands=("python -m tests.integration.chaos.registrations --seed $RAFTKAFKA_SEED",)),
     Part("power-cuts", commands=("python -m tests.integration.chaos.power_cuts --seed $RAFTKAFKA_SEED",)),

@@ -1,4 +1,7 @@
-"""Deliberate bugs in plain frames: at least one for each of their invariants, with the story that finds it."""
+"""Deliberate bugs in the driver and its servers: at least one for each invariant, with the story that finds it.
+
+They edit the source of a function, so they need a process that runs the sources.
+"""
 
 from __future__ import annotations
 
@@ -8,30 +11,30 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, Final, NamedTuple
 
-from raftkafka.broker.handlers.plain_commit import admit
-from raftkafka.broker.handlers.plain_fetch import SessionFetch
-from raftkafka.listeners.clients.plain import sessionless
-from raftkafka.listeners.clients.plain.fetch import FetchTaker
-from raftkafka.listeners.clients.plain.frames import PlainFrames
-from raftkafka.listeners.clients.plain.parking import Parking
-from raftkafka.listeners.clients.plain.round import Round, Step
-
+from raftkafka.broker.authorization import commits
 from raftkafka.broker.coordinators.log import CoordinatorLog
-from raftkafka.broker.fetch.checks import may_read_tail
+from raftkafka.broker.fetch.answer import FetchAnswer
+from raftkafka.broker.fetch.delayed import DelayedFetch
+from raftkafka.broker.fetch.fetching import Fetching
+from raftkafka.broker.fetch.request import FetchRequest
+from raftkafka.broker.fetch.row_checks import RowChecks
+from raftkafka.listeners.clients.driver.driver import Driver
+from raftkafka.listeners.clients.driver.round import Round, Step
+from raftkafka.listeners.clients.exchange import Exchange
+from raftkafka.listeners.clients.responses import ResponseQueue
+from raftkafka.model.context import Granted
 from raftkafka.replica.waiters import FetchWaiters
-from raftkafka.storage.read.tail import read_tail_in_python
-from tests.simulation.streams.playing import Way
+from raftkafka.storage.read.runs import RunCheck
 
 
 class Bug(NamedTuple):
-    """`function` runs with `right` replaced by `wrong` in its source. A bug in a twin needs the way in Python."""
+    """`function` runs with `right` replaced by `wrong` in its source."""
 
     invariant: str
     story: str
     function: Any
     right: str
     wrong: str
-    way: Way = Way.COMPILED
 
     @contextmanager
     def applied(self) -> Iterator[None]:
@@ -47,67 +50,65 @@ class Bug(NamedTuple):
             function.__code__ = code
 
 
-_TWIN: Final = Way.PYTHON
-_TAKE: Final = FetchTaker._take
-_UNDECIDED: Final = "state.producers.undecided or"
-
 BUGS: Final = {
     "rights outlast their image": Bug(
-        "rights", "revoked_rights", sessionless.Sessionless.answer, "self._store.image is not self._image or", ""
+        "rights", "revoked_rights", Granted.holds_for, "image is self._image and rights is self._rights and", ""
     ),
     "a commit needs no right to its group": Bug(
-        "rights", "revoked_rights", admit, "broker.may(context, _READ, _GROUP, group_id)", "True"
+        "rights", "revoked_rights", commits._why_not_commit,
+        "access.why_not(_READ, AclResourceType.GROUP, table.group_id)", "ErrorCode.NONE",
     ),
     "any leader epoch is served": Bug(
-        "leadership", "stale_epochs", may_read_tail, "leader_epoch == NO_EPOCH", "True"
+        "leadership", "stale_epochs", RowChecks.check, "state, row.current_leader_epoch", "state, -1"
     ),
-    "a follower serves consumers": Bug(
-        "leadership", "new_leader", may_read_tail, "state.leader is not None", "True", _TWIN
-    ),
+    "a follower serves consumers": Bug("leadership", "new_leader", RowChecks.check, "and self._table.rack_id", ""),
     "a new role wakes no fetch": Bug(
         "leadership", "new_leader", FetchWaiters.role_changed, "_notify(self.consumers)", "pass"
     ),
-    "a write needs no lease": Bug("lease", "lost_lease", Step.begin, "broker.has_lease()", "True"),
+    "a write needs no lease": Bug("lease", "lost_lease", Step.__init__, "node.has_lease()", "True"),
     "a commit is confirmed without the lease": Bug(
         "lease", "lost_lease", CoordinatorLog.confirmed, "self._has_lease()", "True"
     ),
     "a session reads open transactions": Bug(
-        "read_committed", "aborted_transaction", SessionFetch._entry, _UNDECIDED, ""
+        "read_committed", "aborted_transaction", RowChecks.tell, "return stable if", "return stable if row.kept is None and"
     ),
     "a sessionless fetch reads open transactions": Bug(
-        "read_committed", "aborted_transaction", sessionless._rows_of, _UNDECIDED, "", _TWIN
+        "read_committed", "aborted_transaction", RowChecks.tell, "return stable if", "return stable if row.kept and"
     ),
     "aborts are not listed": Bug(
-        "read_committed", "aborted_transaction", sessionless._aborted, "partition.log.aborted.between(start, end)", "[]"
+        "read_committed", "aborted_transaction", FetchAnswer.take_records, "if self.is_committed", "if False"
     ),
-    "batches are not verified": Bug(
-        "damage", "damaged_segment", read_tail_in_python, "size, _, next_offset", "return bytes(records); size, _, _", _TWIN
+    "batches are not verified": Bug("damage", "damaged_segment", RunCheck.extend, "!= crc", "is None"),
+    "a large response counts against no budget": Bug(
+        "memory", "large_responses", FetchRequest.attempt, "shrink(self.held_bytes)", "shrink(0)"
     ),
-    "a response has any size": Bug("memory", "large_responses", _TAKE, "ALLOWANCE_BYTES", "(1 << 20)"),
     "responses pile up before a stalled socket": Bug(
-        "memory", "stalled_sockets", _TAKE, "frames.outlet.backlog_bytes", "False"
+        "memory", "stalled_sockets", Driver._write_records, "not self.outlet.backlog_bytes", "True"
     ),
     "a step has no end": Bug("turns", "crowd", Round._take_step, "step.cost < STEP_COST", "True"),
-    "bytes behind a frame do not unpark it": Bug(
-        "order of responses", "bytes_behind_a_fetch", PlainFrames._take_next, "self.parking.is_waiting = False",
-        "if self.parking.is_waiting: return b''",
+    "bytes behind a fetch wait for its response": Bug(
+        "order of responses", "bytes_behind_a_fetch", Exchange.is_full, "return pending in WRITE_KEYS and", "return"
     ),
-    "a response consumes the bytes behind its frame": Bug(
-        "order of responses", "bytes_behind_a_fetch", _TAKE, "if size != 4 + int.from_bytes(view[:4]) or",
-        "if not (view := view[: 4 + int.from_bytes(view[:4])]) or",
+    "a response overtakes a fetch that waits": Bug(
+        "order of responses", "bytes_behind_a_fetch", ResponseQueue.add, "if self.slots", "if False"
     ),
-    "a wait begins again when it is handed over": Bug(
-        "order of responses", "half_closed", Parking.rest_of, "max(0, left_ms)", "request.max_wait_ms"
+    "a frame consumes the bytes behind it": Bug(
+        "order of responses", "bytes_behind_a_fetch", Driver._serve_frames, "consume(at)", "consume(len(data))"
+    ),
+    "a wait begins again with each attempt": Bug(
+        "order of responses", "too_few_bytes", DelayedFetch._wait, "if not self._is_delayed:",
+        "self._waited_s = 0.0\n    if True:",
     ),
     "a commit overtakes the backlog": Bug(
-        "order of the log", "commits_on_both_ways", CoordinatorLog._settled,
+        "order of the log", "commits_in_one_sync", CoordinatorLog._settled,
         "self.outcomes.add_brief(partial(settle, code))", "settle(code)",
     ),
-    "records are not charged": Bug("quotas", "quotas", _TAKE, "if is_metered and served", "if False"),
-    "a fetch needs no headroom": Bug("quotas", "quotas", _TAKE, "is_metered and not", "False and not"),
-    "requests are not counted": Bug("metrics", "large_responses", PlainFrames.count, "self.probe.request", "(lambda *_: None)"),
-    "bytes_out stands still": Bug("metrics", "large_responses", _TAKE, "bytes_out += record_bytes", "bytes_out += 0"),
-    "a login never expires": Bug("logins", "expired_logins", PlainFrames._offer, "self._login.served_until", "1e9"),
-    "the watcher is not asked": Bug("test clusters", "watched", PlainFrames._offer, "broker.watcher is not None", "False"),
-    "the watcher is not told": Bug("test clusters", "watched", _TAKE, "frames.broker.watcher is not None", "False"),
+    "records are not charged": Bug("quotas", "quotas", Fetching._on_answer, "self._is_metered(context)", "False"),
+    "a quota does not bound a fetch": Bug("quotas", "backlog_under_a_quota", Fetching.serve, "self._is_metered(context)", "False"),
+    "requests are not counted": Bug("metrics", "large_responses", Step.end, "if self._succeeded", "if False"),
+    "bytes_out stands still": Bug("metrics", "large_responses", FetchAnswer.settle, "bytes_out += size", "bytes_out += 0"),
+    "a login never expires": Bug("logins", "expired_logins", Driver._serve_frames, "self._login.served_until", "1e9"),
+    "an observer is not asked": Bug("observers", "watched", Driver._serve_frame, "self.node.observers and", "False and"),
+    "an observer is not told": Bug("observers", "watched", Driver._is_wanted, "return self.is_observed", "self.is_observed = False"),
+    "an observer is asked twice": Bug("observers", "revoked_rights", Driver._is_wanted, "if not self._has_asked", "if True"),
 }  # fmt: skip

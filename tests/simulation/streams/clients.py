@@ -35,6 +35,7 @@ class Client:
         self.events: list[Event] = []
         self.wire: Wire | None = None
         self.expected: deque[tuple[str, Callable[[bytes], Any], Then | None]] = deque()
+        self.sent: Counter[str] = Counter()
         self.abandoned: Counter[str] = Counter()
         self.has_ended = False
         self._cuts = cuts
@@ -63,6 +64,7 @@ class Client:
         if self.wire is None:
             self.log_in()
         self._number += 1
+        self.sent[api] += 1
         request = built(MESSAGES[f"{api}Request"], version, **fields)
         request.with_header(correlation_id=self._number, client_id=self.name)
         self._unsent += request.encode(header=True, framed=True)
@@ -74,6 +76,7 @@ class Client:
         if self.wire is None:
             self.log_in()
         self._number += 1
+        self.sent[type(request).__name__] += 1
         session = self._session
         self._unsent += b"".join(session.encode_request(self._number, self.name, request))
 

@@ -13,7 +13,6 @@ from typing import Any, Final
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.client.admin.admin import Admin
 from raftkafka.client.types import TopicPartition
-from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOperation
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.rights import AclBinding, AclFilter, AclOperation, AclResourceType
 from raftkafka.settings.sasl import SaslSettings
@@ -112,11 +111,6 @@ class Cluster:
         await self.ask(self.admin.alter_partition_reassignments({TopicPartition(*row): replicas}))
         await asyncio.sleep(0.05)
         await self.ask(self.admin.elect_leaders(partitions=[TopicPartition(*row)]))
-
-    async def limit(self, user: str, key: str, value: float | None) -> None:
-        entity = (QuotaEntityPart(entity_type="user", entity_name=user),)
-        operation = QuotaOperation(key=key, value=value or 0.0, remove=value is None)
-        await self.ask(self.admin.alter_client_quotas([QuotaAlteration(entity=entity, operations=(operation,))]))
 
     def damage(self, row: Row) -> None:
         """Flip a bit in the last record of the partition."""

@@ -7,13 +7,19 @@ from dataclasses import dataclass, field
 from functools import partial
 from itertools import groupby
 from random import Random
-from typing import Any, NamedTuple
+from struct import Struct
+from typing import Any, Final, NamedTuple
 from uuid import UUID
 
 from raftkafka.model.api.fetch import Fetch, FetchPartition, ForgottenPartition
-from raftkafka.storage.batches import walk
+from raftkafka.model.errors import ErrorCode
 from tests.simulation.streams.clients import Client
 from tests.simulation.streams.cluster import ROWS, Row
+
+_BATCH: Final = Struct(">qi11xi")
+"""The base offset, the length and the last offset's delta."""
+_DELETED: Final = (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.INCONSISTENT_TOPIC_ID)
+"""The replica leaves its node in the same instant, before or after the response."""
 
 
 class Asked(NamedTuple):
@@ -107,10 +113,12 @@ class Consumer:
             self.session_id = 0 if getattr(response, "error_code", 1) else response.session_id
         for row, error, records in self.entries_of(response):
             if error:
-                partition = self.client.cluster.partition(row)
+                partition = None if error in _DELETED else self.client.cluster.partition(row)
                 self.positions[row] = 0 if partition is None else partition.appender.high_watermark
-            for batch in walk(records):
-                self.positions[row] = batch.last_offset + 1
+            at = 0
+            while at < len(records):
+                base_offset, length, last_delta = _BATCH.unpack_from(records, at)
+                self.positions[row], at = base_offset + last_delta + 1, at + 12 + length
 
     def entries_of(self, response: Any) -> Iterator[tuple[Row, int, bytes]]:
         """Each partition with its error code and its records."""

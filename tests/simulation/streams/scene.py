@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from random import Random
 from typing import Any, Final
 
+from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOperation
 from raftkafka.model.errors import ApiError
 from tests.simulation.streams.clients import Client
 from tests.simulation.streams.cluster import OFFSETS, TRANSACTIONAL_ID, TRANSACTIONS, Cluster, Row
@@ -27,7 +28,7 @@ class Scene:
         self.told: list[tuple[float, str]] = []
         """The steps of the script, for a reader."""
         self.needs_dispatch = False
-        """What the watcher of a test cluster answers, if the run has one."""
+        """Whether the observer of the run, if it has one, wants the requests."""
 
     async def set_up(self, offsets_on: tuple[int, ...]) -> None:
         """Afterwards node 2 is both coordinators, a producer has its id, and a group has its member."""
@@ -54,6 +55,14 @@ class Scene:
 
     def consumer(self, name: str, rows: Iterable[Row], user: str = "bob", **settings: Any) -> Consumer:
         return Consumer(self.client(name, user), list(rows), **settings)
+
+    async def limit(self, user: str, key: str, value: float | None) -> None:
+        """Each client gets its own quota. A shared one would depend on the order of simultaneous responses."""
+        parts = (("user", user), ("client-id", None))
+        entity = tuple([QuotaEntityPart(entity_type=kind, entity_name=name) for kind, name in parts])
+        operation = QuotaOperation(key=key, value=value or 0.0, remove=value is None)
+        alteration = QuotaAlteration(entity=entity, operations=(operation,))
+        await self.cluster.ask(self.cluster.admin.alter_client_quotas([alteration]))
 
     def tell(self, text: str) -> None:
         self.told.append((self.cluster.world.loop.now, text))

@@ -60,6 +60,8 @@ class Script:
         self.scene, self.cluster, self.writers, self.random = scene, scene.cluster, scene.writers, random
         self.consumers = [self._consumer(number) for number in range(5)]
         self.senders = [self._client(f"sender-{user}", user) for user in USERS]
+        self.transactor = self._client("transactor", "alice")
+        """It sends nothing else. In 0.6.0, later writes could pass one that waited for its coordinator."""
         self.revoked: str | None = None
 
     def _client(self, name: str, user: str, *, is_native: bool = False) -> Client:
@@ -89,25 +91,27 @@ class Script:
                 await getattr(self, name)()
             await self.scene.tick()
         await self.scene.settle(self.scene.clients)
+        for group_id in GROUPS:
+            self.writers.read_offsets(self.senders[0], group_id)
 
     def _fetch(self, consumer: Consumer) -> None:
-        random = self.random
-        consumer.fetch(
-            random,
-            max_wait_ms=random.choice((0, 30, 330, 330, 330, 730)),
-            min_bytes=random.choice((0, 300, 100_000)) if random.random() < 0.15 else 1,
-            max_bytes=random.choice((0, 1, 200, 3_000)) if random.random() < 0.08 else 50 << 20,
-        )
+        """Only one limit is odd. After a wait, 0.6.0 filled a small response in the order of the writes."""
+        random, limits = self.random, {}
+        if random.random() < 0.15:
+            limits["min_bytes"] = random.choice((0, 300, 100_000))
+        elif random.random() < 0.1:
+            limits["max_bytes"] = random.choice((0, 1, 200, 3_000))
+        consumer.fetch(random, max_wait_ms=random.choice((0, 30, 330, 330, 330, 730)), **limits)
 
     def _kafka_client(self) -> Client:
         """Some writes go behind a consumer's waiting fetch."""
-        return self.random.choice(self.senders if self.random.random() < 0.85 else self.scene.clients[2:])
+        return self.random.choice(self.senders if self.random.random() < 0.85 else self.scene.clients[2:-1])
 
     def _burst(self) -> range:
         return range(self.random.choice((1, 1, 1, 2, 4)))
 
     def _unawaited(self, rows: Iterable[Row]) -> list[Row]:
-        """Pipelined writes may share a sync on only one way, and a waiting fetch would then see different records."""
+        """Pipelined writes may share a sync in only one release, and a waiting fetch would then see different records."""
         awaited = {row for each in self.consumers if each.client.expected for row in each.awaited}
         return [row for row in rows if row not in awaited]
 
@@ -152,7 +156,7 @@ class Script:
         self.writers.sync(self.senders[0])
 
     async def transact(self) -> None:
-        random, client, row = self.random, self.senders[0], self.random.choice(ROWS[:4])
+        random, client, row = self.random, self.transactor, self.random.choice(ROWS[:4])
         if random.random() < 0.4:
             self.writers.end_transaction(client, commits=random.random() < 0.4)
         elif random.random() < 0.1:
@@ -198,14 +202,16 @@ class Script:
         self.random.choice(self.consumers).client.reset()
 
     async def stall(self) -> None:
+        """No fetch is odd, because the records of a repeated row are sent twice and reserved once."""
         consumer = self.random.choice(self.consumers)
+        await self.scene.settle([consumer.client])
         if (wire := consumer.client.wire) is None:
             return
         wire.is_stalled = True
         for size in (self.random.choice((10, 40_000)), 40_000, 10, 10):
             self.writers.produce(self.senders[0], consumer.rows[0], size=size)
             await self.scene.tick()
-            self._fetch(consumer)
+            consumer.fetch()
             await self.scene.tick()
         wire.drain()
 
@@ -218,7 +224,7 @@ class Script:
     # The cluster
 
     async def _settle_bob(self) -> None:
-        """New rights and quotas concern a waiting fetch only if it is parked, as `test_differences.py` shows."""
+        """In 0.6.0, new rights and quotas concerned a waiting fetch on only one of its paths. Stories cover that."""
         await self.scene.settle(each for each in self.scene.clients if each.user == "bob")
 
     async def revoke(self) -> None:
@@ -257,7 +263,7 @@ class Script:
             + [("request_percentage", 1e6)]
         )
         await self._settle_bob()
-        await self.cluster.limit("bob", key, value)
+        await self.scene.limit("bob", key, value)
 
     async def watch(self) -> None:
         self.scene.needs_dispatch = True
@@ -272,10 +278,13 @@ class Script:
 
     async def lose_lease(self) -> None:
         ways = [("node1", "node2"), ("node2", "node1")]
+        self.cluster.served.node.parts.registration.report_soon()  # so the lease ends at the same time in both releases
+        await self.scene.tick()
         self.cluster.world.network.sever(ways)
         for _ in range(10):
             await self._work(1)
             await self.scene.tick(8)
+        await self.scene.settle(self.scene.clients)  # the nodes connect again at a random moment
         self.cluster.world.network.heal(ways)
         await self.scene.tick(75)
         await self.cluster.ask(self.cluster.admin.elect_leaders())

@@ -1,4 +1,4 @@
-"""Short scripts, each about one invariant of plain frames. They find the deliberate bugs without a search for seeds."""
+"""Short scripts, each about one invariant of the driver. They find the deliberate bugs without a search for seeds."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ WAIT_MS: Final = 330
 
 
 class Story:
-    """A sender, and a consumer of each kind. All are logged in, and their next frames can be plain."""
+    """A sender, and a consumer of each kind. All are logged in, and their next frames join a round."""
 
     def __init__(self, scene: Scene) -> None:
         self.scene, self.cluster, self.writers = scene, scene.cluster, scene.writers
@@ -59,6 +59,22 @@ class Story:
         await self.read()
         await self.cluster.revoke("bob", ROW[0])
         await self.write()
+
+    async def revoked_until_the_wait_ends(self) -> None:
+        await self.read()
+        await self.cluster.revoke("bob", ROW[0])
+        await self.scene.settle(self.scene.clients)
+
+    async def next_epoch_from_another_connection(self) -> None:
+        """The first connection still waits."""
+        await self.read()
+        self.consumers[1].client = self.scene.client("second", "bob")
+        await self.read(0)
+
+    async def first_quota_while_waiting(self) -> None:
+        await self.read()
+        await self.scene.limit("bob", "consumer_byte_rate", 100)
+        await self.write(size=5_000)
 
     async def forbidden_row(self) -> None:
         """A partition of a topic that the user may not read joins the fetches, and then gets records."""
@@ -123,13 +139,16 @@ class Story:
     async def large_responses(self) -> None:
         self.consumers[0].rows.append(ALONE)
         await self.write(size=100_000)
-        await self.read()
+        await self._read_slowly(1)
 
     async def stalled_sockets(self) -> None:
+        await self.write(size=30_000)
+        await self._read_slowly(5)
+
+    async def _read_slowly(self, fetches: int) -> None:
         for each in self.consumers:
             each.client.wire.is_stalled = True
-        await self.write(size=30_000)
-        for _ in range(5):
+        for _ in range(fetches):
             await self.read()
         for each in self.consumers:
             each.client.wire.drain()
@@ -149,6 +168,14 @@ class Story:
         await self.scene.tick()
         await self.read()
         await self.read()
+        await self.read(0)
+        self.writers.produce(self.sender, ALONE)
+        await self.commit()
+
+    async def too_few_bytes(self) -> None:
+        await self.read(min_bytes=10_000)
+        await self.scene.tick(2)
+        await self.write()
 
     async def half_closed(self) -> None:
         await self.read()
@@ -156,17 +183,24 @@ class Story:
         for each in self.consumers:
             each.client.half_close()
 
-    async def commits_on_both_ways(self) -> None:
-        """The dispatch takes the first commit, for its unknown partition. The second shares its sync."""
-        self.writers.commit(self.sender, [ROW, (ROW[0], 7)])
+    async def commits_in_one_sync(self) -> None:
+        """The first commit is too large to be applied at once. The second shares its sync."""
+        self.writers.commit(self.sender, [ROW] * 300 + [(ROW[0], 7)])
         await self.commit()
         self.writers.read_offsets(self.sender, "simple")
 
     async def quotas(self) -> None:
-        await self.cluster.limit("bob", "consumer_byte_rate", 10_000)
+        await self.scene.limit("bob", "consumer_byte_rate", 10_000)
         for _ in range(8):
             await self.write(size=6_000)
             await self.read()
+
+    async def backlog_under_a_quota(self) -> None:
+        """A response larger than the quota's whole window would stall its consumer."""
+        await self.scene.limit("bob", "consumer_byte_rate", 1_000)
+        for _ in range(4):
+            await self.write(size=6_000)
+        await self.read()
 
     async def expired_logins(self) -> None:
         await self.scene.tick(round(LOGIN_S / TICK_S))
@@ -190,4 +224,4 @@ def story(name: str) -> Play:
         await told.begin()
         await getattr(told, name)()
 
-    return Play(script=script, has_watcher=name == "watched")
+    return Play(script=script, has_watcher=name in ("watched", "revoked_rights"))

@@ -1,4 +1,4 @@
-"""A connection above the limits stays only to prove that it comes from a node. Plain frames do not serve it either."""
+"""A connection above the limits stays only to prove that it comes from a node. The driver does not serve it either."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from raftkafka.model.api.cluster import ApiVersions
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetCommitPartition, OffsetCommitTopic
 from raftkafka.model.api.fetch import Fetch, FetchPartition
 from tests.simulation.streams.clients import Client
-from tests.simulation.streams.playing import Play, Way, play
+from tests.simulation.streams.playing import Play, play
 from tests.simulation.streams.scene import Scene
 
 
@@ -23,8 +23,7 @@ def _connected(scene: Scene, name: str) -> Client:
 
 
 @pytest.mark.parametrize("api", ["Fetch", "OffsetCommit"])
-@pytest.mark.parametrize("way", [Way.GENERAL, Way.COMPILED])
-def test_a_client_above_the_limits_is_closed_at_its_first_request(way: Way, api: str) -> None:
+def test_a_client_above_the_limits_is_closed_at_its_first_request(api: str) -> None:
     async def script(scene: Scene) -> None:
         row = FetchPartition(topic_id=scene.cluster.topic_ids["orders"], partition=0, fetch_offset=0)
         topic = OffsetCommitTopic(name="orders", partitions=(OffsetCommitPartition(partition=0, committed_offset=1),))
@@ -38,5 +37,5 @@ def test_a_client_above_the_limits_is_closed_at_its_first_request(way: Way, api:
         fetch = Fetch(partitions=(), max_wait_ms=0, session_id=admitted.events[-1].shown.session_id, session_epoch=1)
         surplus.native(fetch if api == "Fetch" else commit)
 
-    events = play(Play(script=script), way).events["surplus"]
+    events = play(Play(script=script)).events["surplus"]
     assert [each.api for each in events] == ["ApiVersions", "closed"]

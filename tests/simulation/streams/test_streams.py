@@ -1,52 +1,62 @@
-"""Streams of frames get the same responses on the general way and as plain frames, and each deliberate bug is found."""
+"""Streams of frames get the same responses as from release 0.6.0, and each deliberate bug is found."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import cache
 
 import pytest
 
-from tests.simulation.streams.bugs import BUGS
+from tests.simulation.streams.baseline import Baseline
 from tests.simulation.streams.comparing import differences, findings_of
-from tests.simulation.streams.playing import Transcript, Way, play
+from tests.simulation.streams.playing import play
 from tests.simulation.streams.script import play_of
 from tests.simulation.streams.stories import STORIES, story
+from tests.simulation.streams.transcript import Transcript, transcript_of
+from tests.simulation.uncompiled import on_sources
 
 
-@pytest.mark.parametrize(
-    ("seed", "steps"), [pytest.param(1, 30, marks=pytest.mark.core), *[(seed, 100) for seed in range(2, 8)]]
-)
-def test_a_generated_stream_gets_the_same_responses_on_all_ways(seed: int, steps: int) -> None:
-    findings, transcripts = findings_of(play_of(seed, steps))
+@pytest.fixture(scope="module")
+def baseline() -> Iterator[Baseline]:
+    with Baseline() as started:
+        yield started
+
+
+@pytest.mark.core
+def test_a_short_stream_breaks_no_invariant() -> None:
+    run = play(play_of(1, steps=30))
+    assert not run.violations
+    apis = {each.api for events in run.events.values() for each in events}
+    assert apis >= {"Produce", "Fetch", "OffsetCommit"}
+    assert apis.isdisjoint({"unasked", "unreadable"})
+
+
+@pytest.mark.parametrize("script", [*range(1, 7), *STORIES])
+def test_a_seed_or_a_story_gets_the_responses_of_the_release(script: int | str, baseline: Baseline) -> None:
+    played = story(script) if isinstance(script, str) else play_of(script)
+    findings = findings_of(script, transcript_of(play(played)), baseline)
     assert not findings, "\n".join(findings)
-    assert not any(transcripts[Way.GENERAL].plain.values())
-    for way in (Way.COMPILED, Way.PYTHON):
-        assert transcripts[way].plain_share("FETCH") > 0.2  # a stream has many odd frames, and racks in some seeds
-        assert transcripts[way].plain_share("OFFSET_COMMIT") > 0.2
-        assert transcripts[way].plain_of_follower > steps / 4
-    assert transcripts[Way.COMPILED].plain_share("PRODUCE") > 0.25
 
 
-@cache
-def _on_the_general_way(name: str) -> Transcript:
-    return play(story(name), Way.GENERAL)
+def findings_by_bug() -> dict[str, list[str]]:
+    """The test above shows that a story without the bug has the release's responses."""
+    from tests.simulation.streams.bugs import BUGS  # compiled classes lack some of their functions
+
+    def told(name: str) -> Transcript:
+        return transcript_of(play(story(name)))
+
+    sound, findings = cache(told), {}
+    for name, bug in BUGS.items():
+        assert not sound(bug.story).violations
+        with bug.applied():
+            got = told(bug.story)
+        findings[name] = got.violations + differences(sound(bug.story), got)
+    return findings
 
 
-@pytest.mark.parametrize("name", STORIES)
-def test_a_story_is_the_same_on_all_ways(name: str) -> None:
-    general = _on_the_general_way(name)
-    assert not general.violations
-    for way in (Way.COMPILED, Way.PYTHON):
-        found = differences(general, play(story(name), way))
-        assert not found, "\n".join(found)
-
-
-@pytest.mark.parametrize("name", BUGS)
-def test_a_deliberate_bug_is_found(name: str) -> None:
-    bug = BUGS[name]
-    general = _on_the_general_way(bug.story)
-    with bug.applied():
-        found = differences(general, play(story(bug.story), bug.way))
-    print(*found, sep="\n")
-    assert found
-    assert not [each for each in found if "Traceback" in each], "the bug must be found by its effect"
+def test_each_deliberate_bug_is_found_by_its_effect() -> None:
+    findings = on_sources(findings_by_bug)
+    for name, found in findings.items():
+        print(name, *found[:1], sep=": ")
+    assert [name for name, found in findings.items() if not found] == []
+    assert [name for name, found in findings.items() if "Traceback" in str(found) or "uncaught" in str(found)] == []

@@ -20,8 +20,8 @@ class Wire(asyncio.Transport):
         self._high = 64 << 10
         self._is_reading = True
         self._is_paused = self._is_closing = self._is_lost = self.is_stalled = False
-        self._protocol = self._context.run(server.factory)
-        self._context.run(self._protocol.connection_made, self)
+        self.protocol = self._context.run(server.factory)
+        self._context.run(self.protocol.connection_made, self)
 
     # The client's side
 
@@ -39,7 +39,7 @@ class Wire(asyncio.Transport):
             self.abort()
         elif self._is_paused:
             self._is_paused = False
-            self._soon(self._protocol.resume_writing)
+            self._soon(self.protocol.resume_writing)
 
     def _soon(self, callback: Callable[..., object], *arguments: object) -> None:
         asyncio.get_running_loop().call_soon(callback, *arguments, context=self._context)
@@ -49,15 +49,15 @@ class Wire(asyncio.Transport):
         if not self._inbox or not self._is_reading or self._is_closing:
             return
         if (piece := self._inbox.popleft()) is None:
-            self._protocol.eof_received()
+            self.protocol.eof_received()
             return
-        room = self._protocol.get_buffer(-1)
+        room = self.protocol.get_buffer(-1)
         size = min(len(room), len(piece))
         room[:size] = piece[:size]
         del room
         if piece[size:]:
             self._inbox.appendleft(piece[size:])
-        self._protocol.buffer_updated(size)
+        self.protocol.buffer_updated(size)
         self._soon(self._deliver)
 
     # The node's side
@@ -90,7 +90,7 @@ class Wire(asyncio.Transport):
         self._unsent += data
         if len(self._unsent) > self._high and not self._is_paused:
             self._is_paused = True
-            self._protocol.pause_writing()
+            self.protocol.pause_writing()
 
     def close(self) -> None:
         self._is_closing = True
@@ -101,5 +101,5 @@ class Wire(asyncio.Transport):
         if not self._is_lost:
             self._is_closing = self._is_lost = True
             self._unsent.clear()
-            self._soon(self._protocol.connection_lost, None)
+            self._soon(self.protocol.connection_lost, None)
             self._receive(None)

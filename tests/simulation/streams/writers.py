@@ -91,16 +91,13 @@ class Writers:
         self, client: Client, rows: Sequence[Row], *, version: int = 8, generation: int = -1, metadata: str | None = ""
     ) -> None:
         """Without a generation, the commit is for the group without members."""
-        number = next(self._numbers)
-        offset = number if number % 7 else -1 - number % 3
-        entry = {"committed_offset": offset, "committed_leader_epoch": -1, "committed_metadata": metadata}
+        entry = {"committed_offset": next(self._numbers), "committed_leader_epoch": -1, "committed_metadata": metadata}
         topics = [
             {**self._named(name), "partitions": [{"partition_index": index, **entry} for _, index in own]}
             for name, own in groupby(rows, lambda row: row[0])
         ]
         sender = self._member() if generation >= 0 else {"group_id": "simple", "member_id": ""}
-        fields = {"generation_id_or_member_epoch": generation, "retention_time_ms": (number % 3 - 1) << 40}
-        client.kafka("OffsetCommit", version, topics=topics, **fields, **sender)
+        client.kafka("OffsetCommit", version, generation_id_or_member_epoch=generation, topics=topics, **sender)
 
     def read_offsets(self, client: Client, group_id: str) -> None:
         client.kafka("OffsetFetch", 7, group_id=group_id, topics=None)
