@@ -6,7 +6,7 @@ from raftkafka.listeners.clients.driver.server cimport Server
 from raftkafka.listeners.clients.responses cimport ResponseQueue, Slot
 from raftkafka.model.table cimport Table
 
-cdef int64_t _KAFKA_KEY_AT, _NATIVE_KEY_AT, _LIGHT_BYTES, _STEP_COST
+cdef int64_t _KAFKA_KEY_AT, _NATIVE_KEY_AT, _LIGHT_BYTES, _STEP_COST, _FRAME_COST
 
 cdef class _Answer
 
@@ -19,7 +19,8 @@ cdef class Driver:
     cdef object _shared, _buffer, _login, _now
     cdef set _waits
     cdef dict _servers
-    cdef bint _is_detached
+    cdef int64_t _record_writes
+    cdef bint _is_detached, _has_asked
 
     @cython.locals(own_round=Round)
     cpdef bint take(self, view, bint is_admitted) except -1
@@ -34,6 +35,7 @@ cdef class Driver:
     cdef bint _serve_frame(
         self, Server server, int64_t start, int64_t end, Step step, bint may_pause, bint is_admitted
     ) except -1
+    cdef bint _is_wanted(self, Server server) except -1
     cdef note_finished(self, _Answer answer)
     cdef _answer(self, _Answer answer, bint may_pause)
     cdef _respond(self, Server server, Table table, Slot slot)

@@ -24,6 +24,8 @@ _NATIVE_KEY_AT: Final = 9
 """The byte of a frame that chooses its server, which checks the rest of the header."""
 _LIGHT_BYTES: Final = LIGHT_BYTES
 _STEP_COST: Final = STEP_COST
+_FRAME_COST: Final = STEP_COST // 64
+"""Even a frame without rows takes some time."""
 
 
 class Driver:
@@ -43,6 +45,8 @@ class Driver:
         """Their tables have got their last result, and are not encoded yet."""
         self.is_observed = False
         """An observer wants the first frame. The exchange resets this when it has dispatched that."""
+        self._has_asked = False  # no observer wants the first frame
+        self._record_writes = 0
         self._shared = shared
         self._buffer = buffer
         self._waits: set[str] = exchange.waits
@@ -124,6 +128,7 @@ class Driver:
                 self.owner.wake()
             else:
                 is_sent = True
+                self._record_writes += bool(responses.reserved)
                 writes.append(
                     (self._write_records if responses.reserved else self.outlet.write, responses.take_joined())
                 )
@@ -133,8 +138,10 @@ class Driver:
             step.is_answered = True
 
     def _write_records(self, content: bytes) -> None:
+        """A step may write to a connection twice. The memory of both responses stays reserved until the second."""
+        self._record_writes -= 1
         self.outlet.write(content)
-        if not self.outlet.backlog_bytes:
+        if not self._record_writes and not self.outlet.backlog_bytes:
             self.responses.confirm_sent()
 
     def _is_full(self) -> bool:
@@ -199,9 +206,10 @@ class Driver:
         context.kafka_version = table.kafka_version
         is_metered = self.node.quotas.active and not context.is_node
         is_served = self._serve_timed(server, table) if is_metered else server.serve(table)
-        step.cost += table.cost
+        step.cost += max(table.cost, _FRAME_COST)
         if not is_served:
             return False
+        self._has_asked = False
         step.count(server, self.speaks_kafka, table)
         if table.is_waiting:
             answer = table.on_done = _Answer.__new__(_Answer)
@@ -222,8 +230,11 @@ class Driver:
         return is_served
 
     def _is_wanted(self, server: Server) -> bool:
-        for each in self.node.observers:
-            self.is_observed = each.wants(self.context, server.api) or self.is_observed
+        """A frame that is offered again gets no second chance to be sampled."""
+        if not self._has_asked:
+            for each in self.node.observers:
+                self.is_observed = self.is_observed or each.wants(self.context, server.api)
+            self._has_asked = not self.is_observed
         return self.is_observed
 
     # Responses
