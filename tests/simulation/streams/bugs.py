@@ -52,7 +52,7 @@ class Bug(NamedTuple):
 
 BUGS: Final = {
     "rights outlast their image": Bug(
-        "rights", "revoked_rights", Granted.holds_for, "image is self._image and rights is self._rights and", ""
+        "rights", "revoked_rights", Granted.holds_for, "return applied_index", "return True or applied_index"
     ),
     "a commit needs no right to its group": Bug(
         "rights", "revoked_rights", commits._why_not_commit,

@@ -61,7 +61,7 @@ class Script:
         self.consumers = [self._consumer(number) for number in range(5)]
         self.senders = [self._client(f"sender-{user}", user) for user in USERS]
         self.transactor = self._client("transactor", "alice")
-        """It sends nothing else. In 0.6.0, later writes could pass one that waited for its coordinator."""
+        """It has one request in flight. In 0.6.0, later requests could pass a write that waited for its coordinator."""
         self.revoked: str | None = None
 
     def _client(self, name: str, user: str, *, is_native: bool = False) -> Client:
@@ -95,13 +95,14 @@ class Script:
             self.writers.read_offsets(self.senders[0], group_id)
 
     def _fetch(self, consumer: Consumer) -> None:
-        """Only one limit is odd. After a wait, 0.6.0 filled a small response in the order of the writes."""
+        """A small response has nothing else that is odd, because 0.6.0 examined its rows in another order."""
         random, limits = self.random, {}
         if random.random() < 0.15:
             limits["min_bytes"] = random.choice((0, 300, 100_000))
         elif random.random() < 0.1:
             limits["max_bytes"] = random.choice((0, 1, 200, 3_000))
-        consumer.fetch(random, max_wait_ms=random.choice((0, 30, 330, 330, 330, 730)), **limits)
+        odd = None if "max_bytes" in limits else random
+        consumer.fetch(odd, max_wait_ms=random.choice((0, 30, 330, 330, 330, 730)), **limits)
 
     def _kafka_client(self) -> Client:
         """Some writes go behind a consumer's waiting fetch."""
@@ -157,6 +158,8 @@ class Script:
 
     async def transact(self) -> None:
         random, client, row = self.random, self.transactor, self.random.choice(ROWS[:4])
+        if client.expected:
+            return
         if random.random() < 0.4:
             self.writers.end_transaction(client, commits=random.random() < 0.4)
         elif random.random() < 0.1:
@@ -165,7 +168,8 @@ class Script:
             self.writers.add_partition(client, row)
             await self.scene.tick()
             for _ in range(2):
-                self.writers.produce_in_transaction(client, row)
+                if not client.expected:
+                    self.writers.produce_in_transaction(client, row)
                 await self.scene.tick()
 
     async def rest(self) -> None:
@@ -271,10 +275,13 @@ class Script:
         self.scene.needs_dispatch = False
 
     async def damage(self) -> None:
+        """One consumer finds the damage, so that no other fetch races with the replica going offline."""
         consumer = self.random.choice(self.consumers)
+        await self.scene.settle([consumer.client])
         row = consumer.rows[0]
         self.cluster.damage(row)
         consumer.positions[row] = max(0, consumer.positions.get(row, 0) - 1)
+        consumer.fetch()
 
     async def lose_lease(self) -> None:
         ways = [("node1", "node2"), ("node2", "node1")]
@@ -284,10 +291,13 @@ class Script:
         for _ in range(10):
             await self._work(1)
             await self.scene.tick(8)
-        await self.scene.settle(self.scene.clients)  # the nodes connect again at a random moment
+        await self.scene.tick(130)  # the nodes connect again at a random moment, so all requests time out first
+        await self.scene.settle(self.scene.clients)
         self.cluster.world.network.heal(ways)
         await self.scene.tick(75)
-        await self.cluster.ask(self.cluster.admin.elect_leaders())
+        election = self.cluster.ask(self.cluster.admin.elect_leaders())
+        await self.scene.tick(25)  # longer than the admin client's random delays
+        await election
 
     async def _work(self, rounds: int) -> None:
         """The clients go on during a change."""

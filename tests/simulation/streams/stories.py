@@ -190,7 +190,7 @@ class Story:
         self.writers.read_offsets(self.sender, "simple")
 
     async def quotas(self) -> None:
-        await self.scene.limit("bob", "consumer_byte_rate", 10_000)
+        await self.scene.limit("bob", "consumer_byte_rate", 3_500)
         for _ in range(8):
             await self.write(size=6_000)
             await self.read()
