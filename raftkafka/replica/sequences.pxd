@@ -7,6 +7,7 @@ from raftkafka.replica cimport producer_entry
 cdef int64_t _SEQUENCE_MAX
 
 cdef class Sequences:
+    cdef public bint had_transactions
     cdef public dict packed, undecided, _may_open, _first
     cdef public object undo, decided
     cdef public int64_t end, capacity, until_checkpoint

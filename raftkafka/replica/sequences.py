@@ -35,6 +35,8 @@ class Sequences:
         """The first offset and marker offset of each transaction whose marker the last seen high watermark had not
         passed.
         """
+        self.had_transactions = False
+        """While this is False, `undecided` and `decided` are empty. It saves each row of a fetch the visit to both."""
         self._may_open: dict[int, int] = {}
         """Maps producer ids to the epoch in which the coordinator confirmed a new transaction. Only leaders have this."""
         self._first: dict[int, tuple[int, int]] = {}
@@ -92,6 +94,7 @@ class Sequences:
         open_from = -1 if before is None else producer_entry.open_from_of(before)
         if transactional and open_from < 0:
             open_from = self.undecided[producer_id] = base_offset
+            self.had_transactions = True
             self._first.pop(producer_id, None)
         self.packed[producer_id] = producer_entry.with_batch(
             before, epoch, coordinator_epoch, open_from, base_sequence, base_offset, last_offset, timestamp_ms
@@ -145,7 +148,7 @@ class Sequences:
 
         The watermark of one log does not go back between calls.
         """
-        if not self.undecided and not self.decided:
+        if not self.had_transactions or not (self.undecided or self.decided):
             return high_watermark
         self.forget_below(high_watermark)
         first_open = next(iter(self.undecided.values()), high_watermark)

@@ -213,6 +213,7 @@ async def test_a_new_leader_reports_the_stable_offset_of_its_epochs_start(world,
         world.send(shared, acks=1)
     world.set_leader(shared.topic_partition, 2)
     world.set_leader(shared.topic_partition, 1)
+    shared.log.producers.had_transactions = True
     if marker_offset is None:
         shared.log.producers.undecided[7] = 1
     else:
