@@ -111,16 +111,13 @@ class LogReads:
         return None if found is None else read_header(segment.opened().read(found[0], HEADER_BYTES))
 
     def _check_range(self, offset: Offset, end: Offset) -> Offset:
-        if not self._state.log_start_offset <= offset <= self._state.log_end_offset:
-            raise ApiError(
-                ErrorCode.OFFSET_OUT_OF_RANGE,
-                f"{self._state}: {offset} is not in [{self._state.log_start_offset}, {self._state.log_end_offset}]",
-            )
+        log_start, log_end = self._state.log_start_offset, self._state.log_end_offset
+        if not log_start <= offset <= log_end:
+            raise ApiError(ErrorCode.OFFSET_OUT_OF_RANGE, f"{self._state}: {offset} is not in [{log_start}, {log_end}]")
         if self._state.corruption is not None and end > self._state.corrupt_from:
             if offset >= self._state.corrupt_from:
                 raise self._state.corruption
             return Offset(self._state.corrupt_from)
-        log_end = self._state.log_end_offset
         return end if end < log_end else log_end  # noqa: FURB136 - `min` is five times slower
 
     def offset_for_timestamp(self, timestamp_ms: TimestampMs, *, end: Offset) -> lookup.Found | None:

@@ -1,11 +1,12 @@
 cimport cython
 from libc.stdint cimport int64_t
 
+from raftkafka.compiled cimport objects
+
 cdef int64_t _HEAD_BYTES
 cdef str _NUMBER
 
 @cython.final
-@cython.no_gc
 cdef class Cursor:
     cdef const unsigned char[::1] data
     cdef readonly object view, client_id
@@ -25,6 +26,7 @@ cdef class Cursor:
     @cython.locals(value=int64_t, byte=int64_t, shift=int64_t)
     cpdef int64_t varint(self) except -1
     cpdef take(self, int64_t size)
+    cdef bytes _copy(self, int64_t size, str otherwise)
     cpdef string(self)
     cpdef int64_t count(self) except -1
     cdef int64_t counted(self, int64_t count) except -1

@@ -7,6 +7,7 @@ and only after `skip` has checked that.
 from struct import Struct
 from typing import Final
 
+from raftkafka.compiled import objects
 from raftkafka.model.encoding.kafka_types import UUID_BYTES, malformed
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.ids import TopicId
@@ -36,9 +37,8 @@ class Cursor:
         self.at, self.end = start + 4, end
         self.api_key, self.version, self.correlation_id = self.int16(), self.int16(), self.int32()
         size = max(0, self.int16())
-        at = self.skip(size, "the client id reaches beyond its end")
         try:
-            self.client_id = str(self.view[at : at + size], "utf-8")
+            self.client_id = self._copy(size, "the client id reaches beyond its end").decode()
         except UnicodeDecodeError:
             malformed("the client id is not UTF-8")
 
@@ -92,12 +92,17 @@ class Cursor:
         at = self.skip(size, "a length reaches beyond its end")
         return self.view[at : self.at]
 
+    def _copy(self, size: int, otherwise: str) -> bytes:
+        """A few bytes are copied sooner than a view of them is made."""
+        at = self.skip(size, otherwise)
+        return objects.bytes_at(self.data, at, size)
+
     def string(self) -> str | None:
         size = self.varint() - 1 if self.flexible else self.int16()
         if size < 0:
             return None
         try:
-            return str(self.take(size), "utf-8")
+            return self._copy(size, "a length reaches beyond its end").decode()
         except UnicodeDecodeError:
             malformed("a string is not UTF-8")
 
@@ -133,9 +138,9 @@ class Cursor:
         The name of a missing topic gets an `absent_id`, so that the rights to it are checked like those to any other.
         """
         if by_id:
-            raw: TopicId = self.take(UUID_BYTES).tobytes()  # type: ignore[assignment]
+            raw: TopicId = self._copy(UUID_BYTES, "a length reaches beyond its end")  # type: ignore[assignment]
             return raw, raw, names.topic_name(raw) is not None
         start = self.at
         name = self.string() or ""
-        key, topic_id = self.view[start : self.at].tobytes(), names.topic_id(name)
+        key, topic_id = objects.bytes_at(self.data, start, self.at - start), names.topic_id(name)
         return key, topic_id or absent_id(name), topic_id is not None

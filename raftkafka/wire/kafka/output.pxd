@@ -1,12 +1,11 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport system
+from raftkafka.compiled cimport objects, system
 
 cdef int64_t _FIRST_BYTES, _KEPT_MAX_BYTES
 
 @cython.final
-@cython.no_gc
 cdef class Output:
     cdef unsigned char[::1] _buffer
     cdef object _view
@@ -16,6 +15,7 @@ cdef class Output:
 
     cpdef int begin(self, int64_t correlation_id, bint flexible) except -1
     cpdef bytes done(self, int64_t more_bytes)
+    @cython.locals(start=int64_t, at=int64_t, size=int64_t)
     cpdef list parts(self)
     cpdef int records(self, records) except -1
     cpdef int number(self, int64_t size, int64_t value) except -1

@@ -2,7 +2,7 @@
 
 from typing import Any, Final
 
-from raftkafka.compiled import system
+from raftkafka.compiled import objects, system
 
 _FIRST_BYTES: Final = 4 << 10
 _KEPT_MAX_BYTES: Final = 64 << 10
@@ -31,18 +31,24 @@ class Output:
     def done(self, more_bytes: int) -> bytes:
         """The frame. Its size includes `more_bytes`, which the caller sends from elsewhere."""
         self._put(0, 4, self.size - 4 + more_bytes)
-        return self._view[: self.size].tobytes()
+        return objects.bytes_at(self._buffer, 0, self.size)
 
     def parts(self) -> list[Any]:
         """The frame, if it may have records."""
         inserts, self._inserts = self._inserts, []
-        own = self.done(sum([len(records) for _, records in inserts]))
+        size = self.size - 4
+        for _, records in inserts:
+            size += len(records)
+        self._put(0, 4, size)
         parts: list[Any] = []
         start = 0
         for at, records in inserts:
-            parts += (own[start:at], records)
+            parts.append(objects.bytes_at(self._buffer, start, at - start))
+            parts.append(records)
             start = at
-        return [*parts, own[start:]] if start < len(own) else parts
+        if start < self.size:
+            parts.append(objects.bytes_at(self._buffer, start, self.size - start))
+        return parts
 
     def records(self, records: Any) -> None:
         """Bytes or a region, with their length. They are not copied."""
