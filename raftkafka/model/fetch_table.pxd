@@ -6,13 +6,11 @@ from raftkafka.model.table cimport Table
 cdef object _NONE
 
 @cython.final
-@cython.no_gc
-@cython.freelist(1024)
 cdef class FetchRow:
-    cdef public object topic_id, partition, replica, state, kept, records, aborted, instead
+    cdef public object topic_id, partition, replica, state, kept, subscription, records, aborted, instead
     cdef public int64_t current_leader_epoch, fetch_offset, max_bytes, last_fetched_epoch, log_start_offset
     cdef public int64_t flushed_offset, high_watermark, last_stable_offset, start_offset
-    cdef public bint has_failed
+    cdef public bint has_failed, is_idle
 
     cpdef begin(self, topic_id, partition, int64_t leader_epoch, int64_t offset, int64_t max_bytes)
     @cython.locals(row=FetchRow)

@@ -20,12 +20,20 @@ from raftkafka.model.ids import BrokerEpoch, LeaderEpoch, NodeId, Offset, Partit
 from raftkafka.model.slices import sliced_sparsely
 from raftkafka.model.table import Table
 
+try:
+    import cython  # type: ignore[import-untyped]
+except ModuleNotFoundError:
+    from raftkafka.compiled import cython
+
 # Codecs pass bare numbers, because a call of a NewType costs more than the rest of a row.
 # mypy: disable-error-code="assignment"
 
 _NONE: Final = ErrorCode.NONE
 
 
+@cython.no_gc
+@cython.freelist(1024)
+@cython.cclass  # for the two above, which Cython ignores in a `.pxd`
 class FetchRow:
     """The position of a client in one partition, and the entry of the response for it."""
 
@@ -47,6 +55,10 @@ class FetchRow:
         """The `SessionRow`, if the fetch has a session."""
         self.has_failed = False
         """As `SessionRow.has_failed`, without a session."""
+        self.subscription: Any = None
+        """Without a session, the `Subscription` to the partition."""
+        self.is_idle = False
+        """Whether the row has nothing to report until that has news."""
 
         self.high_watermark: Offset = -1
         self.last_stable_offset: Offset = -1

@@ -2,6 +2,7 @@ cimport cython
 from libc.stdint cimport int64_t
 
 from raftkafka.broker.fetch.answer cimport FetchAnswer
+from raftkafka.broker.fetch.watch cimport Subscription
 from raftkafka.model.fetch_table cimport FetchRow, FetchTable
 from raftkafka.storage.append.appender cimport Appender
 from raftkafka.storage.read.planned_read cimport PlannedRead, ReadResult
@@ -15,7 +16,7 @@ cdef class FetchRequest(FetchAnswer):
     cdef public bint is_first, is_cut_short, lacks_memory
     cdef list _rows
     cdef int64_t _at, _limit, _found_bytes, _misses
-    cdef bint _is_urgent, _may_pause
+    cdef bint _is_urgent, _may_pause, _has_rack
 
     cpdef begin(self)
     @cython.locals(rows=list, stride=int64_t, until=int64_t)
@@ -23,6 +24,8 @@ cdef class FetchRequest(FetchAnswer):
     cdef _begin_attempt(self, bint may_read)
     @cython.locals(row=FetchRow, state=Appender)
     cpdef subscribe(self)
+    @cython.locals(subscription=Subscription)
+    cdef bint _is_still_idle(self, FetchRow row) except -1
     cpdef bint is_ready(self) except -1
     cdef bint _has_enough_rows(self) except -1
     @cython.locals(row=FetchRow, has_entry=bint, is_refused=bint)

@@ -18,6 +18,7 @@ from raftkafka.broker.fetch.deferred import Deferred
 from raftkafka.broker.fetch.empty_batches import may_find_only_empty
 from raftkafka.broker.fetch.memory import GRANT_MIN_BYTES
 from raftkafka.broker.fetch.records import ON_LOOP_BYTES, keep_freed_buffers
+from raftkafka.broker.fetch.watch import Subscription
 from raftkafka.model import slices
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.fetch_table import FetchRow
@@ -50,6 +51,7 @@ class FetchRequest(FetchAnswer):
         """Call this before the first attempt."""
         self.max_wait_s = self.table.max_wait_ms / 1000
         self.lacks_memory = self._may_pause = False
+        self._has_rack = bool(self.table.rack_id)
         self._at = 0
         self._rows: list[Any] | None = None
         """Those of the attempt, until it has examined all."""
@@ -105,9 +107,13 @@ class FetchRequest(FetchAnswer):
         if self.session is None and not self._may_pause:
             for index in range(self._at):
                 row = self.table.rows[index]
-                state: Appender | None = row.state
-                if state is not None:
-                    self.watch.join(state.waiting_fetches)
+                if row.state is not None and not self._is_still_idle(row):
+                    state: Appender = row.state
+                    row.subscription = self.watch.join(state.waiting_fetches)
+
+    def _is_still_idle(self, row: FetchRow) -> bool:
+        subscription: Subscription | None = row.subscription
+        return row.is_idle and subscription is not None and not subscription.has_news
 
     def is_ready(self) -> bool:
         """Whether the attempt has found enough bytes, an error, or an update for a follower."""
@@ -127,7 +133,9 @@ class FetchRequest(FetchAnswer):
         if row is None:
             return
         self.table.cost += _ROW_COST if row.kept is None else _NEWS_COST
-        is_refused = False
+        if self._is_still_idle(row) and self.checks.has_admitted_topic(row):
+            return
+        is_refused = row.is_idle = False
         try:
             is_refused = not self.checks.admit(row)
             has_entry = is_refused or self._serve(row)
@@ -162,17 +170,18 @@ class FetchRequest(FetchAnswer):
         if row.kept is not None:
             row.kept.subscribe(row.replica)
         elif self._may_pause:
-            self.watch.join(state.waiting_fetches)
+            row.subscription = self.watch.join(state.waiting_fetches)
         end = self.checks.tell(row)
         if self.is_follower:
             if (cut := cut_for(row.replica, row, self.table)) is not None:
                 row.instead = replace(row.entry(), diverging_epoch=cut)
                 return True
-        elif self.table.rack_id and (nearer := self.checks.node.nearer(row, self.table.rack_id)) != NO_NODE:
+        elif self._has_rack and (nearer := self.checks.node.nearer(row, self.table.rack_id)) != NO_NODE:
             row.instead = replace(row.entry(), preferred_read_replica=nearer)
             return True
         # An offset between the high watermark and the log end is valid, but has no visible records yet.
         if end <= row.fetch_offset <= state.log_end_offset:
+            row.is_idle = not self._has_rack  # the nearest replica changes without news
             return row.kept is not None and row.kept.has_new_offsets(row, self.is_whole)
         return self._with_records(row, state, end)
 

@@ -18,6 +18,7 @@ cdef class RowChecks:
 
     cpdef forget(self)
     cpdef bint admit(self, FetchRow row) except -1
+    cpdef bint has_admitted_topic(self, FetchRow row) except -1
     cdef _find_topic(self, FetchRow row)
     @cython.locals(state=Appender, target=tuple)
     cpdef check(self, FetchRow row)

@@ -45,6 +45,10 @@ class RowChecks:
             return False
         return True
 
+    def has_admitted_topic(self, row: FetchRow) -> bool:
+        """Whether `admit` has just found that the row's topic exists, and that the client may read it."""
+        return row.topic_id is self._topic_id and self._targets is not None
+
     def check_again(self, row: FetchRow) -> ErrorCode:
         """As `check`, for a row that was admitted before its read."""
         self._find_topic(row)

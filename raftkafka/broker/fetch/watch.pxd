@@ -10,13 +10,19 @@ cdef class Watch:
     cpdef look_again(self)
 
 @cython.final
+cdef class Subscription:
+    cdef Watch _watch
+    cdef public bint has_news
+
+@cython.final
 cdef class ConnectionWatch(Watch):
     cdef public bint is_taken
     cdef bint _is_kept
-    cdef set _joined
+    cdef dict _joined
     cdef object _loop, _timer
     cdef double _deadline, _timer_at
 
-    cpdef join(self, FetchWaiters waiters)
+    @cython.locals(subscription=Subscription)
+    cpdef Subscription join(self, FetchWaiters waiters)
     cpdef set_alarm(self, double delay_s)
     cpdef give_back(self, int64_t rows)

@@ -30,8 +30,22 @@ class Watch:
             self.delayed.wake()
 
 
+class Subscription:
+    """That of a connection to one partition. Implements `waiters.Watcher`."""
+
+    def __init__(self, watch: Watch) -> None:
+        self._watch = watch
+        self.has_news = True
+        """False if the partition has not changed since the last `join`, which therefore still holds."""
+
+    def news(self, *, urgent: bool) -> None:
+        self.has_news = True
+        if urgent:
+            self._watch.look_again()
+
+
 class ConnectionWatch(Watch):
-    """The timer of one fetch at a time, and its subscriptions if it has no session. Implements `waiters.Watcher`.
+    """The timer of one fetch at a time, and its subscriptions if it has no session.
 
     With `is_kept`, both outlast the fetch, because the connection's next one probably needs the same.
     """
@@ -40,19 +54,20 @@ class ConnectionWatch(Watch):
         Watch.__init__(self)
         self.is_taken = False
         self._is_kept = is_kept
-        self._joined: set[FetchWaiters] = set()
+        self._joined: dict[FetchWaiters, Subscription] = {}
         self._loop = loop
         self._timer: asyncio.TimerHandle | None = None
         self._deadline = self._timer_at = 0.0
 
-    def join(self, waiters: FetchWaiters) -> None:
-        if self not in waiters.consumers:
-            waiters.join(self, follower=False)
-            self._joined.add(waiters)
-
-    def news(self, *, urgent: bool) -> None:
-        if urgent:
-            self.look_again()
+    def join(self, waiters: FetchWaiters) -> Subscription:
+        """Subscribe to future changes. The caller has seen the partition's current state."""
+        subscription = self._joined.get(waiters)
+        if subscription is None:
+            subscription = self._joined[waiters] = Subscription(self)
+        if subscription.has_news:
+            subscription.has_news = False
+            waiters.join(subscription, follower=False)
+        return subscription
 
     def set_alarm(self, delay_s: float) -> None:
         """Call `time_is_up` of the fetch that still waits then. Most waits end early, so one timer serves many."""
@@ -78,7 +93,8 @@ class ConnectionWatch(Watch):
         self.is_taken, self.delayed = False, None
         if not self._is_kept or len(self._joined) > 2 * rows:
             while self._joined:
-                self._joined.pop().leave(self)
+                waiters, subscription = self._joined.popitem()
+                waiters.leave(subscription)
         if not self._is_kept and self._timer is not None:
             self._timer.cancel()
             self._timer = None

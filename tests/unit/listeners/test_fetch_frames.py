@@ -128,6 +128,28 @@ async def test_a_lost_leadership_ends_a_wait(node, client):
     assert summary(*client.answers(HIGH)) == [(ORDINARY, ErrorCode.NOT_LEADER_OR_FOLLOWER, [])]
 
 
+async def test_a_woken_fetch_tells_what_has_changed_in_its_other_rows(node, client):
+    await client.send(fetch_frame(HIGH, ENDS, **LONG))
+    assert node.partitions[UNCOMMITTED].raise_log_start(2)
+    node.partitions[TRANSACTIONS].follow(next_state(node.partitions[TRANSACTIONS]))
+    await client.settle()
+    entries = entries_of(*client.answers(HIGH))
+    assert [each.error_code for each in entries] == [0, ErrorCode.NOT_LEADER_OR_FOLLOWER, 0]
+    assert (entries[ORDINARY].high_watermark, entries[UNCOMMITTED].log_start_offset) == (12, 2)
+
+
+async def test_a_right_that_is_revoked_during_a_wait_also_hides_the_rows_without_news(node, client):
+    codes = [ErrorCode.NONE]
+    node.fetching.checks.rights = SimpleNamespace(is_undecided=lambda _: False, why_not_read=lambda *_: codes[-1])
+    await client.send(fetch_frame(HIGH, ENDS, **LONG))
+    codes.append(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+    node.write(ORDINARY)
+    await client.settle()
+    assert [(each.error_code, each.high_watermark) for each in entries_of(*client.answers(HIGH))] == [
+        (codes[-1], -1)
+    ] * 3
+
+
 @pytest.mark.parametrize("has_session", [False, True])
 async def test_a_right_that_is_revoked_during_a_wait_withholds_the_records(node, client, has_session):
     codes = [ErrorCode.NONE]
