@@ -18,6 +18,7 @@ from tests.simulation.streams.writers import Writers
 
 TICK_S: Final = 0.04
 """Scripts act only at multiples of this time. Waits end between them, so a rounded deadline reorders nothing."""
+SETTLE_MAX_S: Final = 600.0
 
 
 class Scene:
@@ -78,8 +79,11 @@ class Scene:
 
     async def settle(self, clients: Iterable[Client]) -> None:
         """Wait until these clients have all their responses."""
+        loop = self.cluster.world.loop
         for client in clients:
+            until = loop.now + SETTLE_MAX_S
             while client.expected:
+                assert loop.now < until, f"{client.name} gets no response to {client.expected[0][0]} at {loop.now}"
                 if client.wire is not None and client.wire.is_stalled:
                     client.wire.drain()
                 await self.tick()
