@@ -1,14 +1,14 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport objects, system
+from raftkafka.compiled cimport big_endian, objects
 
 cdef int64_t _FIRST_BYTES, _KEPT_MAX_BYTES
 
 @cython.final
 cdef class Output:
-    cdef unsigned char[::1] _buffer
-    cdef object _view
+    cdef bytearray _buffer
+    cdef const unsigned char[::1] _view
     cdef list _inserts
     cdef readonly bint flexible
     cdef readonly int64_t size
@@ -24,6 +24,5 @@ cdef class Output:
     cpdef int no_tags(self) except -1
     cpdef int raw(self, bytes content) except -1
     cdef int _varint(self, int64_t value) except -1
-    cdef inline int _put(self, int64_t at, int64_t size, int64_t value) except -1
     cdef inline int64_t _reserve(self, int64_t size) except -1
     cdef int _allocate(self, int64_t size) except -1

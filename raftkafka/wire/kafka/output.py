@@ -2,7 +2,7 @@
 
 from typing import Any, Final
 
-from raftkafka.compiled import objects, system
+from raftkafka.compiled import big_endian, objects
 
 _FIRST_BYTES: Final = 4 << 10
 _KEPT_MAX_BYTES: Final = 64 << 10
@@ -30,8 +30,8 @@ class Output:
 
     def done(self, more_bytes: int) -> bytes:
         """The frame. Its size includes `more_bytes`, which the caller sends from elsewhere."""
-        self._put(0, 4, self.size - 4 + more_bytes)
-        return objects.bytes_at(self._buffer, 0, self.size)
+        big_endian.put(self._buffer, 0, 4, self.size - 4 + more_bytes)
+        return objects.bytes_at(self._view, 0, self.size)
 
     def parts(self) -> list[Any]:
         """The frame, if it may have records."""
@@ -39,15 +39,15 @@ class Output:
         size = self.size - 4
         for _, records in inserts:
             size += len(records)
-        self._put(0, 4, size)
+        big_endian.put(self._buffer, 0, 4, size)
         parts: list[Any] = []
         start = 0
         for at, records in inserts:
-            parts.append(objects.bytes_at(self._buffer, start, at - start))
+            parts.append(objects.bytes_at(self._view, start, at - start))
             parts.append(records)
             start = at
         if start < self.size:
-            parts.append(objects.bytes_at(self._buffer, start, self.size - start))
+            parts.append(objects.bytes_at(self._view, start, self.size - start))
         return parts
 
     def records(self, records: Any) -> None:
@@ -59,7 +59,8 @@ class Output:
 
     def number(self, size: int, value: int) -> None:
         """A big-endian integer of so many bytes."""
-        self._put(self._reserve(size), size, value)
+        at = self._reserve(size)
+        big_endian.put(self._buffer, at, size, value)
 
     def count(self, count: int) -> None:
         """The length of an array or of records. -1 means null."""
@@ -83,13 +84,8 @@ class Output:
             self.number(1, 0)
 
     def raw(self, content: bytes) -> None:
-        size = len(content)
-        at = self._reserve(size)
-        if size > 64:
-            system.copy(self._buffer, at, content, 0, size)
-        else:  # sooner than a view of `content` is made
-            for index in range(size):
-                self._buffer[at + index] = content[index]
+        at = self._reserve(len(content))
+        objects.put_bytes(self._buffer, at, content)
 
     def _varint(self, value: int) -> None:
         while value >= 0x80:
@@ -97,21 +93,16 @@ class Output:
             value >>= 7
         self.number(1, value)
 
-    def _put(self, at: int, size: int, value: int) -> None:
-        for index in range(at + size - 1, at - 1, -1):
-            self._buffer[index] = value & 0xFF
-            value >>= 8
-
     def _reserve(self, size: int) -> int:
         """Returns the position of so many new bytes."""
         at = self.size
         self.size += size
         if self.size > len(self._buffer):
-            written = self._view[:at]
+            written = self._buffer[:at]
             self._allocate(2 * self.size)
-            self._view[:at] = written
+            self._buffer[:at] = written
         return at
 
     def _allocate(self, size: int) -> None:
-        self._view = memoryview(bytearray(size))
-        self._buffer = self._view
+        self._buffer = bytearray(size)
+        self._view = memoryview(self._buffer)
