@@ -18,6 +18,7 @@ cdef class StretchRead:
     cdef StretchRead _next
     cdef readonly int64_t error
 
+    cpdef read(self, bint may_wait)
     cdef int _read_chain(self, bint may_wait) except -1 nogil
     @cython.locals(filled=int64_t, verified=int64_t, start=int64_t, count=int64_t, added=int64_t)
     cdef int64_t _read(self, bint may_wait) except -1 nogil

@@ -46,6 +46,11 @@ class StretchRead:
         self.error = 0
         """The errno of a failed read. EAGAIN means that it needs the device."""
 
+    def read(self, may_wait: bool) -> None:
+        """Without `may_wait`, only the page cache is read. Even then the GIL is released, for the disk's watchdog."""
+        with cython.nogil:
+            self._read_chain(may_wait)
+
     def _read_chain(self, may_wait: bool) -> int:
         self.error = self._read(may_wait)
         return 0 if self._next is None else self._next._read_chain(may_wait)
@@ -95,12 +100,11 @@ class StretchRead:
 
 
 def read_all(reads: Sequence[StretchRead], may_wait: bool) -> None:
-    """Without `may_wait`, only the page cache is read. Even then the GIL is released, for the disk's watchdog."""
+    """As `StretchRead.read`. Many reads share one release of the GIL."""
     for start in range(0, len(reads), _CHAIN_MAX):
         first: StretchRead | None = None
         for read in reversed(reads[start : start + _CHAIN_MAX]):
             read._next = first
             first = read
         assert first is not None
-        with cython.nogil:
-            first._read_chain(may_wait)
+        first.read(may_wait)

@@ -23,6 +23,7 @@ _MAGIC: Final = header.MAGIC
 
 _RULES: Final = Struct("=4q")
 """The arguments of `RunCheck.begin`. Pairs of a start offset and an epoch follow them."""
+_RULES_BYTES: Final = _RULES.size
 _NO_EPOCHS: Final = memoryview(b"").cast("q")
 
 
@@ -68,12 +69,12 @@ class RunCheck:
 
     def begin_by_rules(self, rules: bytes) -> None:
         """Start a run with the result of `rules_of`."""
-        if type(rules) is not bytes or len(rules) < _RULES.size or len(rules) % 16:
+        if type(rules) is not bytes or len(rules) < _RULES_BYTES or len(rules) % 16:
             raise ValueError("malformed rules")
         base_offset, end, gaps_below, epoch = _RULES.unpack_from(rules)
         self.begin(base_offset, end, gaps_below, epoch)
-        if len(rules) > _RULES.size:
-            self._later = memoryview(rules)[_RULES.size :].cast("q")
+        if len(rules) > _RULES_BYTES:
+            self._later = memoryview(rules)[_RULES_BYTES:].cast("q")
             self._later_stop = len(self._later)
 
     def extend(self, buffer: Bytes, at: int, size: int) -> int:
