@@ -205,7 +205,8 @@ class FetchTable(Table):
             self.entries.append(row)
         if self.session_epoch <= 0:
             found = {(each.topic_id, each.partition): each for each in sliced_sparsely(response.partitions)}
-            for row in sliced_sparsely(self.listed):
+            self.merge_repeats()
+            for row in sliced_sparsely(self.rows):
                 if (own := found.get((row.topic_id, row.partition))) is None:
                     row.fail(ErrorCode.UNKNOWN_TOPIC_ID)
                 else:

@@ -149,6 +149,9 @@ def write(table: FetchTable, out: Output, names: TopicNames, addresses: Addresse
                 out.no_tags()
             else:
                 _write_unusual(out, table, row, names, leaders)
+            if table.listed is not table.rows:
+                # Only the first entry of a repeated row has the records, which the limits and the memory count once.
+                row.records, row.aborted = b"", ()
             done += 1
             if table.may_pause and not done % _ROWS_AT_ONCE:
                 pause()

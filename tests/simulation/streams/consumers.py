@@ -59,8 +59,6 @@ class Consumer:
             self.session_epoch = session["session_epoch"] + 1
         if odd is not None and odd.random() < 0.04:
             session["session_epoch"] += 2
-        if odd is not None and rows and odd.random() < 0.04:
-            rows.append((rows[0][0], Asked(max(0, rows[0][1].offset - odd.randrange(2)))))
         given = {"max_wait_ms": 330, "min_bytes": 1, "max_bytes": 50 << 20, **limits, **session}
         given |= {"isolation_level": self.isolation_level, "rack_id": self.rack_id}
         (self._native if self.client.is_native else self._kafka)(rows, forgotten, given)

@@ -206,7 +206,6 @@ class Script:
         self.random.choice(self.consumers).client.reset()
 
     async def stall(self) -> None:
-        """No fetch is odd, because the records of a repeated row are sent twice and reserved once."""
         consumer = self.random.choice(self.consumers)
         await self.scene.settle([consumer.client])
         if (wire := consumer.client.wire) is None:

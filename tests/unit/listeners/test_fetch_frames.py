@@ -81,9 +81,9 @@ async def test_unknown_partitions_and_topics_have_the_code_of_their_version(clie
         assert summary(await answer_to(client, [(3, 0)], version=version)) == [(3, 3, [])]
 
 
-async def test_a_partition_that_is_listed_twice_is_read_once_from_its_last_row(node, client):
+async def test_a_partition_that_is_listed_twice_is_read_and_sent_once_from_its_last_row(node, client):
     response = await answer_to(client, [(ORDINARY, 0), ENDS[1]], [(ORDINARY, 11)])
-    assert summary(response) == [(ORDINARY, 0, [11]), (TRANSACTIONS, 0, []), (ORDINARY, 0, [11])]
+    assert summary(response) == [(ORDINARY, 0, [11]), (TRANSACTIONS, 0, []), (ORDINARY, 0, [])]
     assert node.partitions[ORDINARY].counters.bytes_out == len(entries_of(response)[0].records)
 
 
