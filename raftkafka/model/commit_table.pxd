@@ -5,14 +5,10 @@ from raftkafka.model.table cimport Table
 cdef object _NONE, _ADMITTED
 
 @cython.final
-@cython.no_gc
-@cython.freelist(64)
 cdef class CommitRow:
     cdef public object partition, committed_offset, committed_leader_epoch, committed_metadata, stage, error_code
 
 @cython.final
-@cython.no_gc
-@cython.freelist(64)
 cdef class CommitTopic:
     cdef public object name, topic_id, found_id, partition_count, known_partitions
     cdef readonly list partitions

@@ -7,7 +7,6 @@ from raftkafka.record.outline cimport Outline
 cdef int64_t _HEADER_BYTES, _LENGTH_OVERHEAD, _CRC_START, _MAGIC, _TRANSACTIONAL, _INT64_MAX, _BATCH_BYTES_MAX
 
 @cython.final
-@cython.no_gc
 cdef class BatchCursor:
     cdef readonly object view
     cdef const unsigned char[::1] data

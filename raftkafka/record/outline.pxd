@@ -4,7 +4,6 @@ from libc.stdint cimport int64_t
 cdef int64_t _LENGTH_MIN, _VARINT_BYTES_MAX, _VARLONG_BYTES_MAX, _TIME_MAX
 
 @cython.final
-@cython.no_gc
 cdef class Outline:
     cdef const unsigned char[::1] data
     cdef public int64_t at, end

@@ -8,8 +8,6 @@ cdef object _NONE
 cdef int64_t _NO_OFFSET, _NO_TIMESTAMP
 
 @cython.final
-@cython.no_gc
-@cython.freelist(64)
 cdef class ProduceRow:
     cdef public object topic_id, partition, replica, state, verdict, refusal
     cdef public BatchCursor batch

@@ -13,11 +13,19 @@ from raftkafka.model.slices import sliced_rows
 from raftkafka.model.table import Table
 from raftkafka.record.batch_cursor import BatchCursor
 
+try:
+    import cython  # type: ignore[import-untyped]
+except ModuleNotFoundError:
+    from raftkafka.compiled import cython
+
 _NONE: Final = ErrorCode.NONE
 _NO_OFFSET: Final = NO_OFFSET
 _NO_TIMESTAMP: Final = NO_TIMESTAMP
 
 
+@cython.no_gc
+@cython.freelist(256)
+@cython.cclass
 class ProduceRow:
     """The batches for one partition, and what has become of them."""
 

@@ -7,7 +7,6 @@ from raftkafka.record.scanning cimport Scan
 cdef int64_t _HEADER_BYTES, _MAGIC, _CONTROL, _COMPRESSION_MASK, _LZ4, _ZSTD, _KEPT_ATTRIBUTES, _TIME_MAX
 
 @cython.final
-@cython.no_gc
 cdef class BatchCheck:
     cdef int64_t _message_max_bytes, _before_max_ms, _after_max_ms
     cdef bint _needs_keys, _is_schedule

@@ -6,8 +6,6 @@ from raftkafka.record.outline cimport Outline
 cdef int64_t _SOUND, _MISNUMBERED, _KEYLESS, _UNTIMELY, _MALFORMED, _NO_TIMESTAMP, _UNLOCKED_FROM_BYTES
 
 @cython.final
-@cython.no_gc
-@cython.freelist(4)
 cdef class Scan:
     cdef Outline _records
     cdef int64_t _start, _end, _last_delta, _base_ms

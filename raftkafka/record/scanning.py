@@ -39,6 +39,9 @@ and their times.
 """
 
 
+@cython.no_gc
+@cython.freelist(4)
+@cython.cclass
 class Scan:
     """What a batch expects of its records, and what `run` has found. The attributes are read-only."""
 

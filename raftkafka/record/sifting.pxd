@@ -9,7 +9,6 @@ from raftkafka.record.outline cimport Outline
 cdef int64_t _TIME_MAX_MS, _OFFSET_MAX, _RECORD_BYTES_MIN, _AHEAD_BYTES
 
 @cython.final
-@cython.no_gc
 cdef class _Batch:
     cdef _Batch earlier, later
     cdef Outline records

@@ -6,7 +6,6 @@ cimport raftkafka.compiled.objects as objects
 cdef int64_t _RECORD_BYTES_MIN, _NO_DELTA, _VARINT_BYTES_MAX, _VARLONG_BYTES_MAX
 
 @cython.final
-@cython.no_gc
 cdef class Walk:
     cdef const unsigned char[::1] _section
     cdef int64_t _at, _stop, _end, _last_delta, _offset_delta, _time_delta, _long_time_at

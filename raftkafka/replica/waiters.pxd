@@ -4,8 +4,6 @@ from libc.stdint cimport int64_t
 cdef object _NONE
 
 @cython.final
-@cython.freelist(256)
-@cython.trashcan(True)
 cdef class _Wait:
     cdef int64_t last_offset
     cdef object on_done, token

@@ -9,6 +9,11 @@ from typing import Any, Final, Protocol
 
 from raftkafka.model.errors import ErrorCode
 
+try:
+    import cython  # type: ignore[import-untyped]
+except ModuleNotFoundError:
+    from raftkafka.compiled import cython
+
 WAIT_MAX_S: Final = 60.0
 """Caps every request's wait, because the node may not notice that a client is gone."""
 
@@ -17,6 +22,8 @@ OnDone = Callable[[Any, ErrorCode], None]
 _NONE: Final = ErrorCode.NONE
 
 
+@cython.freelist(256)
+@cython.cclass
 class _Wait:
     """The arguments of `CommitQueue.add`, and the next wait. A list of tuples would take three objects for each batch."""
 

@@ -4,7 +4,6 @@ from libc.stdint cimport int64_t
 cdef int64_t _PARTS_WAITING_MAX
 
 @cython.final
-@cython.freelist(64)
 cdef class Slot:
     cdef readonly object incoming, pending, reserved, frame
     cdef readonly int64_t parts, bytes

@@ -11,8 +11,6 @@ cdef int64_t _START_FROM, _ZSTD_FROM, _RECORD_ERRORS_FROM, _FLEXIBLE_FROM, _LEAD
 cdef int64_t _ADDS_PARTITIONS_FROM, _BY_ID_FROM, _ZSTD, _NO_EPOCH, _ROWS_AT_ONCE
 
 @cython.final
-@cython.no_gc
-@cython.freelist(64)
 cdef class Envelope:
     cdef readonly int64_t correlation_id
     cdef readonly list topics

@@ -41,7 +41,6 @@ cdef class Driver:
     cdef _respond(self, Server server, Table table, Slot slot)
 
 @cython.final
-@cython.freelist(64)
 cdef class _Answer:
     cdef Driver driver
     cdef Server server
