@@ -116,9 +116,7 @@ class Meter:
         names = []
         while frame is not None:
             _, found, path = frame.f_code.co_filename.rpartition("/raftkafka/")
-            if found and not path.startswith(
-                ("cli/", "terminal/", "kafka_scripts/", "operations/", "node/main", "benchmarks/")
-            ):
+            if found and not path.startswith(("cli/", "operations/", "node/main", "benchmarks/")):
                 names.append(f"{path}:{frame.f_code.co_name}")
             frame = frame.f_back
         self._samples.append(" ".join(reversed(names)))

@@ -19,8 +19,8 @@ from raftkafka.metadata import snapshot
 from raftkafka.node import raft_contents
 from raftkafka.node.main import load_settings
 from raftkafka.node.raft_files import raft_path
-from raftkafka.offline import restoring
 from raftkafka.operations.local.processes import readiness_at
+from raftkafka.operations.offline import restoring
 
 COLUMNS: Final = ("figure", "with the history", "with ten times as much", "ratio")
 RATIO_MAX: Final = 1.2

@@ -40,7 +40,7 @@ def with_admin[Result](
     bootstrap_server: str, timeout_ms: int, call: Callable[[Admin], Awaitable[Result]], properties: str | None = None
 ) -> Result:
     """Run a call within `admin_of`. `properties` is its `server_properties`."""
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     async def asked() -> Result:
         async with admin_of(bootstrap_server, timeout_ms, server_properties=properties) as admin:
@@ -51,7 +51,7 @@ def with_admin[Result](
 
 def ask[Result](bootstrap_server: str, timeout_ms: int, call: Callable[[Admin], Awaitable[Result]]) -> Result:
     """Run a call that may take long, with a notice only if the cluster itself is slow to respond."""
-    from raftkafka.terminal.session import run, told_when_slow
+    from raftkafka.operations.terminal.session import run, told_when_slow
 
     servers, client = client_of(bootstrap_server, timeout_ms)
 

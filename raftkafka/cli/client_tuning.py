@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from raftkafka.cli.conflicts import was_typed
-from raftkafka.client_properties.security import client_properties, is_security_key
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.terminal.output import say
+from raftkafka.operations.client_properties.security import client_properties, is_security_key
+from raftkafka.operations.terminal.output import say
 
 if TYPE_CHECKING:
-    from raftkafka.client_properties.reading import ClientProperties
+    from raftkafka.operations.client_properties.reading import ClientProperties
 
 _REQUEST_BYTES_MIN: Final = 1 << 20
 """The producer's default. Scripts rely on it, whatever their file says."""

@@ -13,7 +13,7 @@ import click
 from click.core import ParameterSource
 
 from raftkafka.operations import cluster_variables
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 _PARAMETERS: Final = ("bootstrap_server", "command_config", "server_properties")
 """The options that name a cluster without a profile. `conflicts.py` refuses them beside --profile."""

@@ -7,7 +7,7 @@ from typing import Any, Final
 import click
 
 from raftkafka.cli.client_tuning import tuning
-from raftkafka.client_properties.security import options_of
+from raftkafka.operations.client_properties.security import options_of
 
 COMMAND_CONFIG: Final = "raftkafka.command_config"
 """Where the context of a command keeps the properties of its --command-config file."""

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 
 import click
 
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 Pairs = Mapping[str, Sequence[tuple[str, str]]]
 """Pairs of options, by the command or group that has them. `--name=value` matches only that value."""

@@ -15,7 +15,7 @@ from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.security import SecurityOptions, client_security
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.operations.cluster_file.connection import Operator, connect_if_current
-from raftkafka.terminal.session import run, told_when_slow
+from raftkafka.operations.terminal.session import run, told_when_slow
 
 
 def with_current_admin[Result](

@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from raftkafka.model.escaping import shell_command
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 
 def warn_if_root(directories: Iterable[Path | str | None]) -> None:

@@ -10,8 +10,8 @@ import os
 import sys
 from typing import TYPE_CHECKING, Final
 
-from raftkafka.terminal.ending import INTERRUPTED, guarded, open_standard_streams
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.ending import INTERRUPTED, guarded, open_standard_streams
+from raftkafka.operations.terminal.output import say
 
 if TYPE_CHECKING:
     import click

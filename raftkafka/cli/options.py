@@ -10,7 +10,7 @@ import click
 from raftkafka.cli.cluster_choice import chosen_servers, remember
 from raftkafka.operations.admin_clients import CONNECT_TIMEOUT_MS_MAX as CONNECT_TIMEOUT_MS_MAX  # noqa: PLC0414
 from raftkafka.operations.cluster_variables import DEFAULT_BOOTSTRAP
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 DEFAULT_TIMEOUT_MS: Final = 15_000
 

@@ -14,7 +14,7 @@ import click
 from raftkafka.cli.admin import client_of
 from raftkafka.cli.cluster_choice import profile_in_use
 from raftkafka.operations.admin_clients import started
-from raftkafka.terminal.output import printable, say
+from raftkafka.operations.terminal.output import printable, say
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -62,7 +62,7 @@ def confirm_deletion(
     """Ask if `will_ask`. `losses` may be a call that looks them up. Raises click.Abort unless the user agrees."""
     if not will_ask(even_unseen=even_unseen):
         return
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     async def look_and_ask() -> None:
         servers, client = client_of(bootstrap_server, timeout_ms, server_properties=server_properties)

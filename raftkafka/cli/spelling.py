@@ -12,7 +12,7 @@ from typing import Final
 import click
 
 from raftkafka.cli.conflicts import Typed, check_options
-from raftkafka.terminal.ending import why_not_text
+from raftkafka.operations.terminal.ending import why_not_text
 
 COMMANDS: Final[Mapping[str, Sequence[str]]] = {
     "backups": ("backup",),

@@ -36,7 +36,7 @@ def client_as_node(server_properties: str, timeout_ms: int, *, among: str | None
 @asynccontextmanager
 async def started(servers: str, client: Admin, timeout_ms: int) -> AsyncIterator[Admin]:
     """Yield the started client, and print a notice if the cluster is slow to respond."""
-    from raftkafka.terminal.session import told_when_slow
+    from raftkafka.operations.terminal.session import told_when_slow
 
     with told_when_slow(servers, timeout_ms):
         async with client:

@@ -41,8 +41,8 @@ def resolve() -> tuple[str, dict[str, str]]:
 
 def with_file(servers: str | None, path: str) -> tuple[str, dict[str, str]]:
     """Unless `servers` are given, the properties file may supply them. Raises ConfigurationError, OSError."""
-    from raftkafka.client_properties.files import read_file
-    from raftkafka.client_properties.security import client_properties
+    from raftkafka.operations.client_properties.files import read_file
+    from raftkafka.operations.client_properties.security import client_properties
 
     properties = read_file(path)
     if servers is None:

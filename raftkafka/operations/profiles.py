@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Final
 
 from raftkafka._input_files import SECRETS, read_bounded
-from raftkafka.client_properties.files import read_file
-from raftkafka.client_properties.security import client_properties
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.frozen import frozen
+from raftkafka.operations.client_properties.files import read_file
+from raftkafka.operations.client_properties.security import client_properties
 from raftkafka.operations.private_files import locked, replace_file
 
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,199}")

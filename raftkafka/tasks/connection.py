@@ -30,7 +30,7 @@ def client_settings() -> dict[str, Any]:
     servers, properties = cluster_variables.resolve()
     if not properties:
         return {"bootstrap_servers": servers}
-    from raftkafka.client_properties.security import options_of
+    from raftkafka.operations.client_properties.security import options_of
 
     return {"bootstrap_servers": servers, **options_of(properties)}
 

@@ -349,7 +349,7 @@ class Cluster:
     async def _start(self) -> None:
         capture = None
         if self._load is not None:
-            from raftkafka.capture.file import read_capture
+            from raftkafka.operations.capture.file import read_capture
 
             capture = read_capture(self._load)
         if self._wants_registry:
@@ -363,7 +363,7 @@ class Cluster:
             await self._launch(node_id)
         await self._ready()
         if capture is not None:
-            from raftkafka.capture.loading import load
+            from raftkafka.operations.capture.loading import load
 
             await load(capture, self.bootstrap, directories)
         topics = {name: count for name, count in self._topics.items() if capture is None or name not in capture.topics}

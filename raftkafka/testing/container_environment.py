@@ -9,6 +9,7 @@ from typing import Final
 
 from raftkafka._input_files import SETTINGS
 from raftkafka.model.errors import ConfigurationError
+from raftkafka.operations.text_formats.json_file import read_text
 from raftkafka.operations.variables import translation
 from raftkafka.operations.variables.translation import (
     NODE_IDS,
@@ -29,7 +30,6 @@ from raftkafka.settings.security.key_forms import PREFIX
 from raftkafka.testing.container_files import ContainerFiles
 from raftkafka.testing.errors import ClusterError
 from raftkafka.testing.properties import OWN_KEYS, REGISTRY_LISTENER
-from raftkafka.text_formats.json_file import read_text
 
 _OWN_PREFIX: Final = f"{PREFIX}plaintext."
 

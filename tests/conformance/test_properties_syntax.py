@@ -4,8 +4,8 @@ import random
 
 import pytest
 
-from raftkafka.client_properties.reading import properties_in
 from raftkafka.model.errors import ConfigurationError
+from raftkafka.operations.client_properties.reading import properties_in
 from tests.conformance.java_judge import Thrown, needs_java, verdicts
 
 pytestmark = [pytest.mark.nightly, *needs_java]

@@ -13,9 +13,9 @@ from raftkafka._input_files import Limit, bounded_path, parse_list, read_bounded
 from raftkafka.operations.cluster_file import expansion, nodes
 from raftkafka.operations.cluster_file.contents import MistakesError
 from raftkafka.operations.cluster_file.reading import read
+from raftkafka.operations.text_formats import lines
 from raftkafka.settings.files import properties
 from raftkafka.settings.load import UnusableSettingsError, load
-from raftkafka.text_formats import lines
 from tests.support.paths import ROOT
 
 SMALL = Limit(1 << 20, "tests")
@@ -25,12 +25,12 @@ UNBOUNDED = {
     "_cgroups.py",
     "adapters/disk/os_disk.py",
     "adapters/system/place.py",
-    "capture/loading.py",
+    "operations/capture/loading.py",
     "cli/commands/demo/run.py",
     "compiled/sources.py",
     "console/runbooks.py",
     "console/static_files.py",
-    "kafka_scripts/server_stop.py",
+    "operations/kafka_scripts/server_stop.py",
     "node/start_directories.py",
     "operations/container/start.py",
     "operations/deploy/packaged.py",

@@ -66,13 +66,15 @@ PARTS = with_pytest(
         Part("integration", tests="integration"),
         Part("long", tests="."),
         _feature(
-            "client", "client testing", "client client_properties sockets testing wire/native", "docs/*/testing.md"
+            "client",
+            "client testing",
+            "client operations/client_properties sockets testing wire/native",
+            "docs/*/testing.md",
         ),
         _feature(
             "rk",
             "rk kafka_scripts",
-            "cli kafka_scripts terminal text_formats offline operations client/admin client_properties "
-            "model/text_files.py _input_files.py",
+            "cli operations client/admin model/text_files.py _input_files.py",
         ),
         _feature("tiering", "tiering", f"{_STORES} storage/tier broker/tiering broker/handlers/tiers.py"),
         _feature(
@@ -84,7 +86,7 @@ PARTS = with_pytest(
         _feature(
             "links",
             "links",
-            "broker/links cli/commands/link capture client/source operations/rollback",
+            "broker/links cli/commands/link operations/capture client/source operations/rollback",
         ),
         _feature(
             "shares",
@@ -150,7 +152,9 @@ PARTS = with_pytest(
             "kafka",
             tests="conformance",
             needs="jars-kafka-4.4",
-            inputs=_inputs("wire kafka_scripts security broker/links broker/tiering broker/zookeeper", "benchmarks"),
+            inputs=_inputs(
+                "wire operations/kafka_scripts security broker/links broker/tiering broker/zookeeper", "benchmarks"
+            ),
         ),
         Part(
             "image-and-chart",

@@ -14,8 +14,8 @@ from raftkafka.cli.questions import confirm_deletion, yes_option
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.topics import SUBJECT_PREFIX
 from raftkafka.operations.access_text import resource_text, sentence, subject_of
-from raftkafka.terminal.ending import FAILED
-from raftkafka.terminal.output import as_json, line, say, table
+from raftkafka.operations.terminal.ending import FAILED
+from raftkafka.operations.terminal.output import as_json, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -97,7 +97,7 @@ def deny(operations: Sequence[str], **given: Any) -> None:
 
 def _add(operations: Sequence[str], permission: str, given: dict[str, Any]) -> None:
     from raftkafka.model.rights import ANYWHERE, AclBinding, AclPermission, PatternType
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     if not given["user"]:
         raise click.UsageError("name the --user; * is every user")
@@ -166,7 +166,7 @@ def _warn_of_literal_names(given: dict[str, Any]) -> None:
 @cluster_options
 def list_(json: bool, **given: Any) -> None:
     """Show ACLs, filtered by the options."""
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     async def ask() -> list[AclBinding]:
         async with admin_of(
@@ -203,7 +203,7 @@ def remove(
     """
     from raftkafka.model.rights import AclOperation, AclPermission, PatternType
     from raftkafka.operations.acl_removal import left_without_acls, needed_denials, sparing
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     is_named = any(_named(given))
     if not (everything or given["user"] or given["host"] or is_named):

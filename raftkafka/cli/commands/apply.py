@@ -13,8 +13,8 @@ import click
 from raftkafka._input_files import LISTS, name_of, read_argument, within_memory
 from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option
 from raftkafka.cli.questions import ask_to_delete, will_ask, yes_option
-from raftkafka.terminal.ending import FAILED
-from raftkafka.terminal.output import counted, say
+from raftkafka.operations.terminal.ending import FAILED
+from raftkafka.operations.terminal.output import counted, say
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin

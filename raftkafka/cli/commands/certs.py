@@ -13,7 +13,7 @@ from pathlib import Path
 import click
 
 from raftkafka.operations.certificates import DAYS, issue_into
-from raftkafka.terminal.output import line
+from raftkafka.operations.terminal.output import line
 
 _DIRECTORY = click.option(
     "--dir",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from raftkafka.terminal.output import line
+from raftkafka.operations.terminal.output import line
 
 VARIABLE = "_RK_COMPLETE"
 """Set by the shell's script to ask `rk` for completions instead of running it."""

@@ -16,7 +16,7 @@ from raftkafka.cli.conflicts import one_value_each, was_typed
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.escaping import shell_command, shell_word
 from raftkafka.operations.certificates import DAYS
-from raftkafka.terminal.output import counted, line, say, table
+from raftkafka.operations.terminal.output import counted, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.operations.deploy.cluster import Cluster
@@ -30,7 +30,7 @@ def _create_logins(context: click.Context, parameter: click.Parameter, server_pr
     """What raftkafka-logins@.service runs."""
     if server_properties is not None:
         from raftkafka.operations.deploy.logins import create_first_logins
-        from raftkafka.terminal.session import run
+        from raftkafka.operations.terminal.session import run
 
         run(create_first_logins(server_properties))
         context.exit()

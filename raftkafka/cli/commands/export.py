@@ -9,8 +9,8 @@ import click
 
 from raftkafka._input_files import LISTS, name_of, read_argument, within_memory
 from raftkafka.cli.options import bootstrap_option, node_option, timeout_option
-from raftkafka.terminal.ending import FAILED
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.ending import FAILED
+from raftkafka.operations.terminal.output import say
 
 
 @click.command()

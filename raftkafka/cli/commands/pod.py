@@ -41,7 +41,7 @@ def join(directory: Path) -> None:
     """
     from raftkafka.operations.pod.joining import join_cluster
     from raftkafka.operations.pod.release import Release
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     release = Release.read(directory)
     run(join_cluster(release, release.node_id(os.environ)))
@@ -72,7 +72,7 @@ def shrink(rk: Rk, directory: Path, replicas: int) -> int:
     """
     from raftkafka.operations.pod.release import DESCRIPTION, Release
     from raftkafka.operations.pod.upgrading import prepare_upgrade
-    from raftkafka.terminal.output import say
+    from raftkafka.operations.terminal.output import say
 
     if not (directory / DESCRIPTION).exists():
         # Deployment tools run upgrade hooks before the first installation too.

@@ -11,7 +11,7 @@ from raftkafka.cli.options import json_option, profile_names
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.escaping import shell_word
 from raftkafka.operations import profiles
-from raftkafka.terminal.output import as_json, line, say, table
+from raftkafka.operations.terminal.output import as_json, line, say, table
 
 
 @click.group(no_args_is_help=True)

@@ -13,10 +13,10 @@ import click
 
 from raftkafka.cli.file_owners import warn_if_root
 from raftkafka.cli.options import json_option
-from raftkafka.terminal.output import as_json, line, say
+from raftkafka.operations.terminal.output import as_json, line, say
 
 if TYPE_CHECKING:
-    from raftkafka.offline.restoring import Copy
+    from raftkafka.operations.offline.restoring import Copy
 
 
 @click.group(no_args_is_help=True)
@@ -33,7 +33,7 @@ def show(files: Sequence[str], json: bool) -> int:
     Begin the new cluster with the node in the first line. This command writes nothing.
     """
     from raftkafka.node.main import load_settings
-    from raftkafka.offline.restoring import look
+    from raftkafka.operations.offline.restoring import look
 
     found = sorted(
         (look(load_settings(path)) for path in files), key=lambda each: (each.term, each.index), reverse=True
@@ -59,7 +59,7 @@ def begin(properties: str, json: bool) -> int:
     from uuid import uuid4
 
     from raftkafka.node.main import load_settings
-    from raftkafka.offline.restoring import begin as begin_cluster
+    from raftkafka.operations.offline.restoring import begin as begin_cluster
 
     settings = load_settings(properties)
     warn_if_root([*settings.log_dirs, settings.metadata_log_dir])
@@ -83,7 +83,7 @@ def join(properties: str, cluster_id: str) -> int:
     """
     from raftkafka.model.errors import ConfigurationError
     from raftkafka.node.main import load_settings
-    from raftkafka.offline.restoring import join as join_cluster
+    from raftkafka.operations.offline.restoring import join as join_cluster
 
     if len(cluster_id) != 32 or set(cluster_id) - set("0123456789abcdef"):
         raise ConfigurationError("--cluster-id: must be the 32 hexadecimal digits that rk rebuild begin printed")
@@ -103,7 +103,7 @@ def follow(properties: str) -> int:
     remove-voter and then add-voter.
     """
     from raftkafka.node.main import load_settings
-    from raftkafka.offline.restoring import follow as follow_others
+    from raftkafka.operations.offline.restoring import follow as follow_others
 
     settings = load_settings(properties)
     warn_if_root([*settings.log_dirs, settings.metadata_log_dir])

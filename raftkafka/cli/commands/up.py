@@ -18,10 +18,10 @@ from raftkafka.cli.conflicts import was_typed
 from raftkafka.compiled.loader import obstacle
 from raftkafka.compiled.status import summary
 from raftkafka.operations.cluster_variables import VARIABLES
-from raftkafka.terminal.output import line, say
+from raftkafka.operations.terminal.output import line, say
 
 if TYPE_CHECKING:
-    from raftkafka.capture.contents import Capture
+    from raftkafka.operations.capture.contents import Capture
     from raftkafka.operations.local.layout import NodePlace
     from raftkafka.operations.local.status import StatusLine
     from raftkafka.operations.local.supervisor import Supervisor
@@ -87,8 +87,8 @@ def up(
 
     A node that exits is started again. With more --nodes than before, the cluster grows and keeps its topics.
     """
-    from raftkafka.capture.file import read_capture
     from raftkafka.model.errors import StartupError
+    from raftkafka.operations.capture.file import read_capture
     from raftkafka.operations.local import secure as security
     from raftkafka.operations.local.existing import cluster_directory, nodes_in, registry_port_in, running_in, voters_in
     from raftkafka.operations.local.layout import (
@@ -206,7 +206,7 @@ def _remove_given_up_load(directory: Path, places: Sequence[NodePlace]) -> None:
     if UnfinishedLoad(directory).exists() or not any(any(each.directory.glob(".staged*")) for each in places):
         return
     # Imported here, because other starts do not need this large module.
-    from raftkafka.capture.loading import remove_staged
+    from raftkafka.operations.capture.loading import remove_staged
 
     remove_staged({each.node_id: each.directory for each in places})
     say("removed the staged files of a load that was given up; its topics may lack records or group offsets")
@@ -214,7 +214,7 @@ def _remove_given_up_load(directory: Path, places: Sequence[NodePlace]) -> None:
 
 def _load(capture: Capture, directory: Path, places: Sequence[NodePlace], options: dict[str, Any]) -> None:
     from raftkafka.operations.local.loading import load_once
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     run(load_once(capture, directory, places, options))
 

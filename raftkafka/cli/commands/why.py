@@ -8,7 +8,7 @@ import click
 
 from raftkafka.cli.admin import client_of, with_admin
 from raftkafka.cli.options import cluster_options, topic_partition
-from raftkafka.terminal.output import as_json, line, printable, say, sentence
+from raftkafka.operations.terminal.output import as_json, line, printable, say, sentence
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -125,7 +125,7 @@ def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
     from raftkafka.group.partition_of import partition_of
     from raftkafka.model.errors import ApiError, ErrorCode
     from raftkafka.model.topics import OFFSETS_TOPIC
-    from raftkafka.terminal.session import run, told_when_slow
+    from raftkafka.operations.terminal.session import run, told_when_slow
 
     async def ask() -> tuple[GroupDescription, TopicPartition, DescribePartitionHistoryResponse, Findings]:
         servers, admin = client_of(bootstrap_server, timeout_ms)

@@ -24,7 +24,7 @@ from raftkafka.operations.cluster_file.report import Report
 from raftkafka.operations.cluster_file.scope import WHOLE_CLUSTER
 from raftkafka.operations.cluster_file.state import state_of
 from raftkafka.operations.cluster_file.stored_scopes import store_prefixes, stored_prefixes
-from raftkafka.terminal.output import counted, say
+from raftkafka.operations.terminal.output import counted, say
 
 _NO_CHANGE: Final = "Nothing to change."
 

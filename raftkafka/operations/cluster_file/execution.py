@@ -14,7 +14,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import AclFilter
 from raftkafka.operations.cluster_file.contents import Mistake
 from raftkafka.operations.cluster_file.plan.changes import ACL_STEPS, Change, Step
-from raftkafka.terminal.output import sentence
+from raftkafka.operations.terminal.output import sentence
 
 REFUSALS_MAX: Final = 50
 """Finding each refused row takes requests of its own."""

@@ -13,7 +13,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.frozen import frozen
 from raftkafka.model.text_files import decode
 from raftkafka.operations.cluster_file.contents import User
-from raftkafka.terminal.output import counted, say
+from raftkafka.operations.terminal.output import counted, say
 
 
 @frozen

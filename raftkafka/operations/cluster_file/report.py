@@ -9,7 +9,7 @@ from typing import Final
 
 from raftkafka.operations.cluster_file.plan.changes import Change, Guard, Plan
 from raftkafka.operations.cluster_file.scope import name_of
-from raftkafka.terminal.output import show
+from raftkafka.operations.terminal.output import show
 
 _ACTIONS: Final = {"+": "create", "~": "alter", "-": "delete"}
 

@@ -13,7 +13,7 @@ from raftkafka.model.api.scopes import SECTIONS
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.operations.cluster_file.contents import Contents
 from raftkafka.operations.cluster_file.scope import Prefixes
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 _REFUSALS: Final = (ErrorCode.CLUSTER_AUTHORIZATION_FAILED, ErrorCode.INVALID_REQUEST, ErrorCode.POLICY_VIOLATION)
 _NEEDED_RIGHT: Final = "your user may not change all that it covers"

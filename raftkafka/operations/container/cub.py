@@ -7,9 +7,9 @@ import asyncio
 import sys
 from typing import Final
 
-from raftkafka.kafka_scripts.admin import admin_at
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError
-from raftkafka.terminal.ending import FAILED, complain, guarded, open_standard_streams
+from raftkafka.operations.kafka_scripts.admin import admin_at
+from raftkafka.operations.terminal.ending import FAILED, complain, guarded, open_standard_streams
 
 _RETRY_S: Final = 0.3
 

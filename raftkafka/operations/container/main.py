@@ -13,8 +13,8 @@ import sys
 from typing import Final, NoReturn
 
 from raftkafka import _process_one
-from raftkafka.kafka_scripts.server_start import overrides_of
-from raftkafka.terminal.ending import complain, guarded, open_standard_streams
+from raftkafka.operations.kafka_scripts.server_start import overrides_of
+from raftkafka.operations.terminal.ending import complain, guarded, open_standard_streams
 
 _USAGE: Final = (
     "usage: rk-container [--config FILE] [--override KEY=VALUE]...\n       rk-container COMMAND [ARGUMENT]..."

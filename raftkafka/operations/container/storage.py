@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.terminal.ending import complain, guarded, open_standard_streams
+from raftkafka.operations.terminal.ending import complain, guarded, open_standard_streams
 
 _USERS: Final = ".raftkafka-users"
 _OPTION: Final = re.compile(r"(?:--add-scram|-S)(?:=|\0|$)([^\0]*)")
@@ -32,7 +32,7 @@ def stored_users(environment: Mapping[str, str]) -> dict[str, str]:
 
 def main(arguments: list[str]) -> int:
     if arguments[:1] != ["format"] or {"--help", "-h"}.intersection(arguments):
-        from raftkafka.kafka_scripts.storage import run
+        from raftkafka.operations.kafka_scripts.storage import run
 
         run()
     if users := [_user(each) for each in _OPTION.findall("\0".join(arguments))]:

@@ -19,10 +19,16 @@ from dataclasses import replace
 from typing import Final
 from urllib.parse import quote
 
-from raftkafka.kafka_scripts.options import UsageError
-from raftkafka.kafka_scripts.zookeeper.client import addresses
-from raftkafka.kafka_scripts.zookeeper.session import Address, Client, NodeExistsError, NoNodeError, ZookeeperError
 from raftkafka.node.lone_broker import LoneBroker, lone_broker
+from raftkafka.operations.kafka_scripts.options import UsageError
+from raftkafka.operations.kafka_scripts.zookeeper.client import addresses
+from raftkafka.operations.kafka_scripts.zookeeper.session import (
+    Address,
+    Client,
+    NodeExistsError,
+    NoNodeError,
+    ZookeeperError,
+)
 from raftkafka.settings.validate import is_loopback
 from raftkafka.settings.values import Settings
 

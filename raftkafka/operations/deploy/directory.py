@@ -29,8 +29,8 @@ from raftkafka.operations.deploy.contents import keystore_name
 from raftkafka.operations.deploy.edits import Edits
 from raftkafka.operations.deploy.wishes import Draft, Wishes, draft_of
 from raftkafka.operations.private_files import PRIVATE, PUBLIC, locked, replace_file, save_copy
+from raftkafka.operations.terminal.output import say
 from raftkafka.security.authority import issue
-from raftkafka.terminal.output import say
 
 _ENDS_SOON: Final = timedelta(days=30)
 

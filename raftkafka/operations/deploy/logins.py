@@ -18,7 +18,7 @@ from raftkafka.model.api.scram import ScramUpsertion
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.operations.admin_clients import client_as_node
 from raftkafka.operations.pod.joining import credentials
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 ADMIN: Final = "admin"
 PROMETHEUS: Final = "prometheus"

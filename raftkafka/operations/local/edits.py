@@ -15,9 +15,9 @@ from raftkafka._input_files import SETTINGS, read_bounded
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.text_files import text_of
 from raftkafka.operations.private_files import PUBLIC, replace_file
+from raftkafka.operations.terminal.output import say
 from raftkafka.settings.files.properties import COMMENTS, Property, natural_lines, parse
 from raftkafka.settings.files.recognition import check_node_file
-from raftkafka.terminal.output import say
 
 _NOTICE: Final = "# rk up keeps the lines that you add or change. Leave the next comment as it is."
 _CHECKSUMS: Final = "# Checksums of the generated lines:"

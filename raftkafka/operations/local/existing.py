@@ -24,7 +24,7 @@ def running_in(directory: Path) -> int | None:
     """The id of a node whose process holds its log directory, if there is one."""
     for node_id in range(1, nodes_in(directory) + 1):
         # Imported here, because a first start does not need these large modules.
-        from raftkafka.offline.kafka_files import is_locked
+        from raftkafka.operations.offline.kafka_files import is_locked
         from raftkafka.storage.directory.log_directory import LOCK_FILE
 
         if is_locked(f"{directory}/node-{node_id}/{LOCK_FILE}"):

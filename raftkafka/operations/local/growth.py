@@ -21,7 +21,7 @@ def grow(places: Sequence[NodePlace], options: Mapping[str, Any] = MappingProxyT
     Returns the number of partitions to copy. The call is idempotent. Copying continues in the background.
     `options` configure the client. Raises ApiError.
     """
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     return run(_grow(places, options))
 
@@ -44,7 +44,7 @@ async def _guard_logs(admin: Admin) -> None:
     import asyncio
 
     from raftkafka.client.admin.added_replicas import WITH_OWN_MIN_ISR, raise_min_isr, until_copied
-    from raftkafka.terminal.output import say
+    from raftkafka.operations.terminal.output import say
 
     for name in WITH_OWN_MIN_ISR:
         try:
@@ -61,7 +61,7 @@ async def _copy(admin: Admin, nodes: Sequence[int]) -> int:
     from raftkafka.client.admin.risks import partition_sizes, roomiest_disks
     from raftkafka.client.types import TopicPartition
     from raftkafka.model.disk_room import size_text
-    from raftkafka.terminal.output import say
+    from raftkafka.operations.terminal.output import say
 
     factor = min(REPLICAS, len(nodes))
     survey = await admin.survey()

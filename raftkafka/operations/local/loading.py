@@ -11,13 +11,13 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from raftkafka.capture.contents import Capture, CaptureError
-from raftkafka.capture.loading import CLIENT_ID, is_staged, loading_errors, remove_staged, serve, stage
 from raftkafka.client.admin.admin import Admin
 from raftkafka.model.errors import ApiError, RaftKafkaError
+from raftkafka.operations.capture.contents import Capture, CaptureError
+from raftkafka.operations.capture.loading import CLIENT_ID, is_staged, loading_errors, remove_staged, serve, stage
 from raftkafka.operations.local.layout import NodePlace
 from raftkafka.operations.local.unfinished_load import UnfinishedLoad
-from raftkafka.terminal.output import line
+from raftkafka.operations.terminal.output import line
 
 
 async def load_once(capture: Capture, directory: Path, places: Sequence[NodePlace], options: Mapping[str, Any]) -> None:

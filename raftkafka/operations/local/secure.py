@@ -13,13 +13,13 @@ from pathlib import Path
 from typing import Any, Final
 
 from raftkafka._input_files import SETTINGS, read_bounded
-from raftkafka.client_properties.files import read_file
-from raftkafka.client_properties.security import options_of
 from raftkafka.model.escaping import shell_word
 from raftkafka.operations.admin_clients import admin_as_node
 from raftkafka.operations.certificates import issue_into
+from raftkafka.operations.client_properties.files import read_file
+from raftkafka.operations.client_properties.security import options_of
 from raftkafka.operations.local.layout import HOST, NodePlace
-from raftkafka.terminal.output import line
+from raftkafka.operations.terminal.output import line
 
 USER: Final = "admin"
 PROPERTIES: Final = "client.properties"
@@ -84,7 +84,7 @@ def client_options(directory: Path) -> dict[str, Any]:
 def create_user(directory: Path, place: NodePlace) -> None:
     """Create the first user if it does not exist. Raises ApiError."""
     from raftkafka.model.errors import ErrorCode
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     async def ask() -> None:
         async with admin_as_node(str(place.properties), _TIMEOUT_MS) as admin:

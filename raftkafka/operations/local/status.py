@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from raftkafka.operations.local.layout import HOST, NodePlace
-from raftkafka.terminal.live_line import LiveLine
+from raftkafka.operations.terminal.live_line import LiveLine
 
 INTERVAL_S: Final = 2.0
 _SAMPLE: Final = re.compile(r"^raftkafka_(\w+)(?:\{[^}]*\})? (\S+)$", re.MULTILINE)

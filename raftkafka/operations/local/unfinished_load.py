@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from raftkafka.model.errors import StartupError
 
 if TYPE_CHECKING:
-    from raftkafka.capture.contents import Capture
+    from raftkafka.operations.capture.contents import Capture
 
 
 class UnfinishedLoad:
@@ -40,8 +40,8 @@ class UnfinishedLoad:
         Raises:
             StartupError: its file is gone or has changed.
         """
-        from raftkafka.capture.contents import CaptureError
-        from raftkafka.capture.file import read_capture
+        from raftkafka.operations.capture.contents import CaptureError
+        from raftkafka.operations.capture.file import read_capture
 
         if not self.exists():
             return None

@@ -15,7 +15,7 @@ from raftkafka.model.api.cluster import DescribeQuorum, DescribeQuorumResponse
 from raftkafka.operations.pod.kubernetes_api import KubernetesError, read_object
 from raftkafka.operations.pod.peers import Peers
 from raftkafka.operations.pod.release import Release
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 FIRST_POD_WAIT_S: Final = 20.0
 """Then the other pods of a new release form the cluster without pod 0."""

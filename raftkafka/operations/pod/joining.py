@@ -18,7 +18,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.node.main import load_settings
 from raftkafka.operations.admin_clients import admin_as_node
 from raftkafka.operations.pod.release import RAFT_PORT, Release, secret_files, write_whole
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 _TIMEOUT_MS: Final = 30_000
 

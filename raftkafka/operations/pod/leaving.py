@@ -16,7 +16,7 @@ from raftkafka.operations.pod.kubernetes_api import KubernetesError
 from raftkafka.operations.pod.release import Release
 from raftkafka.operations.pod.restarting import ask_for_risks, explained, hold, is_rolled
 from raftkafka.operations.pod.stateful_set import Rollout, StatefulSet
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 POLL_S: Final = 2.0
 BRIEF_HOLD_S: Final = 30.0
@@ -135,7 +135,7 @@ def members(release: Release, node_ids: set[int]) -> tuple[int, set[int]]:
     """The first of these pods that answers, and the brokers that any of them knows: one alone may lag behind."""
     from raftkafka.model.api.cluster import DescribeCluster
     from raftkafka.operations.pod.peers import Peers
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     release.renew_keystore()
     peers = Peers(release, 0)

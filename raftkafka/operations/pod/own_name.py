@@ -11,7 +11,7 @@ import socket
 from typing import Final
 
 from raftkafka.client.connection.names import look_up
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 PUBLISHING_S: Final = 5.0
 """The time that Kubernetes gets to tell its name servers about a pod."""

@@ -36,7 +36,7 @@ class Hold(NamedTuple):
 
 def ask_for_risks(settings_file: str) -> Assessment | Unanswered:
     from raftkafka.operations.admin_clients import client_as_node
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     async def ask() -> Assessment | Unanswered:
         has_controller = False

@@ -17,7 +17,7 @@ from raftkafka.operations.pod.own_name import wait_for_name
 from raftkafka.operations.pod.release import Release, secret_files, write_whole
 from raftkafka.operations.pod.replacing import follow_rollouts
 from raftkafka.operations.pod.stateful_set import StatefulSet
-from raftkafka.terminal.session import run
+from raftkafka.operations.terminal.session import run
 
 _log = logging.getLogger("raftkafka.node")
 

@@ -18,8 +18,8 @@ from raftkafka.operations.pod.kubernetes_api import KubernetesError, call, read_
 from raftkafka.operations.pod.leaving import Rk, shrink_to
 from raftkafka.operations.pod.peers import Peers
 from raftkafka.operations.pod.release import Release
-from raftkafka.terminal.output import say
-from raftkafka.terminal.session import run
+from raftkafka.operations.terminal.output import say
+from raftkafka.operations.terminal.session import run
 
 _ATTEMPTS: Final = 5
 _CONFLICT: Final = 409

@@ -16,8 +16,8 @@ from typing import Final, NamedTuple
 from raftkafka._input_files import SETTINGS, read_bounded
 from raftkafka.client.connection.address import protocol_of
 from raftkafka.client.types import TopicPartition
-from raftkafka.client_properties.files import read_file
 from raftkafka.model.errors import RaftKafkaError
+from raftkafka.operations.client_properties.files import read_file
 from raftkafka.operations.deploy.node_settings import lines
 from raftkafka.operations.private_files import replace_file
 

@@ -354,7 +354,7 @@ def _run(words: Sequence[str], more: Sequence[str]) -> tuple[int, str]:
             module = words[0].removesuffix(".sh").removeprefix("kafka-").replace("-", "_")
             with patch.object(sys, "argv", list(words)):
                 try:
-                    import_module(f"raftkafka.kafka_scripts.{module}").run()
+                    import_module(f"raftkafka.operations.kafka_scripts.{module}").run()
                 except SystemExit as end:
                     code = int(end.code or 0)
     printed.seek(0)

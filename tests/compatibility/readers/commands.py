@@ -10,7 +10,7 @@ import click
 
 from raftkafka.cli.commands import root
 from raftkafka.cli.spelling import in_our_words
-from raftkafka.kafka_scripts.options import Tool
+from raftkafka.operations.kafka_scripts.options import Tool
 from tests.support.paths import ROOT
 
 _PROJECT = ROOT / "pyproject.toml"

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.kafka_scripts.zookeeper.session import Client, NodeExistsError, ZookeeperError
+from raftkafka.operations.kafka_scripts.zookeeper.session import Client, NodeExistsError, ZookeeperError
 from tests.conformance.zookeeper.real import MISSING, real_zookeeper
 
 pytestmark = pytest.mark.skipif(MISSING is not None, reason=MISSING or "")

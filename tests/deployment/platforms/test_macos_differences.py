@@ -14,8 +14,8 @@ import psutil
 import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
-from raftkafka.kafka_scripts import server_stop
 from raftkafka.model import topics
+from raftkafka.operations.kafka_scripts import server_stop
 from raftkafka.testing import BlockingCluster
 from tests.support.device_sync import uncompiled_device_sync
 

@@ -7,9 +7,6 @@ import random
 
 import pytest
 
-from raftkafka.capture.contents import CapturedPartition, CapturedTopic
-from raftkafka.capture.file import write_header, write_partition
-from raftkafka.capture.frames import BATCHES, writing
 from raftkafka.client import (
     AcknowledgeType,
     Admin,
@@ -22,6 +19,9 @@ from raftkafka.client import (
     ShareConsumer,
     TopicPartition,
 )
+from raftkafka.operations.capture.contents import CapturedPartition, CapturedTopic
+from raftkafka.operations.capture.file import write_header, write_partition
+from raftkafka.operations.capture.frames import BATCHES, writing
 from raftkafka.record.build import encode_values
 from raftkafka.storage.backup.trail import Trail
 from raftkafka.storage.tier.blocks import PART_BYTES

@@ -15,9 +15,9 @@ import pytest
 
 from raftkafka.cli.main import main
 from raftkafka.client import Admin
-from raftkafka.client_properties.files import read_file
-from raftkafka.client_properties.security import options_of
 from raftkafka.model.errors import ApiError
+from raftkafka.operations.client_properties.files import read_file
+from raftkafka.operations.client_properties.security import options_of
 from tests.support.clusters import Cluster
 from tests.support.rk import rk_async
 from tests.support.waiting import PATIENCE_S, eventually

@@ -8,10 +8,10 @@ from urllib.request import urlopen
 
 import pytest
 
-from raftkafka.capture.file import read_capture
 from raftkafka.client import Admin, Consumer, Producer, TopicPartition
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.topics import OFFSETS_TOPIC
+from raftkafka.operations.capture.file import read_capture
 from raftkafka.testing import BlockingCluster, Cluster
 from tests.support.backups import restore, source_in, until_saved, with_backup, write
 from tests.support.protocol.kafka_link import Link

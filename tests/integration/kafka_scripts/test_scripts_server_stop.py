@@ -6,7 +6,7 @@ import asyncio
 import subprocess
 from pathlib import Path
 
-from raftkafka.kafka_scripts.server_stop import main
+from raftkafka.operations.kafka_scripts.server_stop import main
 from raftkafka.operations.local.layout import plan, prepare
 from raftkafka.operations.local.processes import readiness
 from tests.support.clusters import free_ports

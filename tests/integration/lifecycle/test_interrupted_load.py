@@ -9,12 +9,12 @@ from types import SimpleNamespace
 import pytest
 from click.testing import CliRunner
 
-from raftkafka.capture import loading
-from raftkafka.capture.contents import CaptureError
-from raftkafka.capture.file import read_capture
 from raftkafka.cli.commands import up as command
 from raftkafka.client import Admin, ApiError, ErrorCode
 from raftkafka.model.errors import StartupError
+from raftkafka.operations.capture import loading
+from raftkafka.operations.capture.contents import CaptureError
+from raftkafka.operations.capture.file import read_capture
 from raftkafka.operations.local import layout
 from raftkafka.operations.local import loading as up_loading
 from raftkafka.operations.local.unfinished_load import UnfinishedLoad

@@ -8,15 +8,15 @@ from contextlib import closing
 
 import pytest
 
-from raftkafka.capture import staging
-from raftkafka.capture.contents import CapturedPartition, CapturedTopic, CaptureError
-from raftkafka.capture.file import read_capture, write_header, write_partition
-from raftkafka.capture.frames import BATCHES, writing
-from raftkafka.capture.loading import load
-from raftkafka.capture.masking import Mask
-from raftkafka.capture.saving import Selection, save
-from raftkafka.capture.source import Source
 from raftkafka.client.connection.security import OPEN
+from raftkafka.operations.capture import staging
+from raftkafka.operations.capture.contents import CapturedPartition, CapturedTopic, CaptureError
+from raftkafka.operations.capture.file import read_capture, write_header, write_partition
+from raftkafka.operations.capture.frames import BATCHES, writing
+from raftkafka.operations.capture.loading import load
+from raftkafka.operations.capture.masking import Mask
+from raftkafka.operations.capture.saving import Selection, save
+from raftkafka.operations.capture.source import Source
 from raftkafka.record.build import encode_values
 from raftkafka.testing.blocking import BlockingCluster
 from tests.integration.links.sample_capture import assert_serves_the_sample

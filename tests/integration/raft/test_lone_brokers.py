@@ -5,12 +5,12 @@ import sys
 
 import pytest
 
-from raftkafka.kafka_scripts.zookeeper.client import addresses
-from raftkafka.kafka_scripts.zookeeper.session import Client
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.node.lone_broker import as_only_broker
 from raftkafka.operations.container import zookeeper_claim
 from raftkafka.operations.container.zookeeper_claim import claim_zookeeper
+from raftkafka.operations.kafka_scripts.zookeeper.client import addresses
+from raftkafka.operations.kafka_scripts.zookeeper.session import Client
 from raftkafka.settings.load import load
 from tests.support.nodes.ports import free_port
 from tests.support.waiting import eventually

@@ -11,7 +11,7 @@ import pytest
 from raftkafka.client import Admin
 from raftkafka.model.errors import ConfigurationError, RaftKafkaError, StartupError
 from raftkafka.node.main import load_settings
-from raftkafka.offline.restoring import begin, join, look
+from raftkafka.operations.offline.restoring import begin, join, look
 from tests.support.rk import rk_async
 
 if TYPE_CHECKING:

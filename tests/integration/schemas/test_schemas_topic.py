@@ -11,12 +11,12 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 
-from raftkafka.capture.file import read_capture
-from raftkafka.capture.loading import load
 from raftkafka.client import Admin, ApiError, TopicPartition
 from raftkafka.model.api.partitions import NewPartitions
 from raftkafka.model.api.topics import DeleteTopics, TopicToDelete
 from raftkafka.model.errors import ErrorCode
+from raftkafka.operations.capture.file import read_capture
+from raftkafka.operations.capture.loading import load
 from tests.integration.schemas.registry_calls import call, register, schema
 from tests.support.links.commands import WITH_ACLS, LinkCommand
 from tests.support.nodes.ports import free_port

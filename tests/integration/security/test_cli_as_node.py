@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from raftkafka.client import Admin, AuthenticationFailedError
-from raftkafka.kafka_scripts.broker_api_versions import show_versions
 from raftkafka.operations.as_node import as_node
 from raftkafka.operations.certificates import issue_into
+from raftkafka.operations.kafka_scripts.broker_api_versions import show_versions
 from tests.support.nodes.credentials import stranger
 
 

@@ -8,7 +8,7 @@ from raftkafka.client import Admin, ConfigResource, Consumer, Producer, TopicPar
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.errors import StartupError
 from raftkafka.node.main import load_settings
-from raftkafka.offline.adopting import adopt
+from raftkafka.operations.offline.adopting import adopt
 from raftkafka.record.iterate import decode_records
 from tests.support.partitions.kafka_logs import batch
 from tests.support.partitions.kafka_logs import segments as kafka_log

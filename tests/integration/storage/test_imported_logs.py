@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from raftkafka.client import Producer
 from raftkafka.node.main import load_settings
-from raftkafka.offline.adopting import adopt
+from raftkafka.operations.offline.adopting import adopt
 from tests.support.partitions.kafka_logs import batch, segments, value
 from tests.support.rk import rk
 from tests.support.waiting import eventually

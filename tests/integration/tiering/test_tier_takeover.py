@@ -10,7 +10,7 @@ import pytest
 from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.model.api.offsets import LATEST, LATEST_TIERED
 from raftkafka.node.main import load_settings
-from raftkafka.offline.restoring import begin
+from raftkafka.operations.offline.restoring import begin
 from tests.support.stores.tiers import TIERED, objects_in, offset_of, until_remote, with_store
 from tests.support.waiting import eventually
 

@@ -7,13 +7,13 @@ from contextlib import AsyncExitStack, closing
 
 import pytest
 
-from raftkafka.capture.masking import Mask
-from raftkafka.capture.saving import Selection, save
-from raftkafka.capture.source import Source
 from raftkafka.client import Admin, ConfigResource, Producer, ResourceType, TopicPartition
 from raftkafka.client.connection.security import OPEN
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.api.offsets import EARLIEST, EARLIEST_LOCAL, LATEST
+from raftkafka.operations.capture.masking import Mask
+from raftkafka.operations.capture.saving import Selection, save
+from raftkafka.operations.capture.source import Source
 from raftkafka.testing import Cluster
 from tests.support.stores.store_faults import configure, downloads  # noqa: F401 - `downloads` is a fixture
 from tests.support.stores.tiers import TIERED, objects_in, offset_of, until_remote, with_store

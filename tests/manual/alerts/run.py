@@ -26,9 +26,9 @@ from raftkafka.client.admin.open_transactions import open_transactions
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.node.main import load_settings
 from raftkafka.node.raft_files import DIRECTORY_NAME
-from raftkafka.offline.restoring import follow
 from raftkafka.operations.certificates import issue_into
 from raftkafka.operations.local.layout import HOST
+from raftkafka.operations.offline.restoring import follow
 from tests.manual.alerts.cluster import WITH_SMALL_DISK, Breakable
 from tests.manual.alerts.links import LinkFaults
 from tests.support.clusters import Cluster

@@ -12,9 +12,9 @@ import yaml
 
 from raftkafka.cli.commands.link.access import access_of
 from raftkafka.client import Admin, Consumer, TopicPartition
-from raftkafka.client_properties.files import read_file
-from raftkafka.client_properties.security import client_properties as parsed
 from raftkafka.operations.certificates import issue_into
+from raftkafka.operations.client_properties.files import read_file
+from raftkafka.operations.client_properties.security import client_properties as parsed
 from tests.manual.runbooks.pages import RUNBOOKS, Command, Runner, names, not_printed, steps
 from tests.manual.runbooks.secured import client_properties, found
 from tests.support.clusters import Cluster

@@ -9,7 +9,7 @@ import pytest
 
 from raftkafka.client import Admin
 from raftkafka.node.main import load_settings
-from raftkafka.offline.restoring import begin
+from raftkafka.operations.offline.restoring import begin
 from tests.manual.runbooks.orders import PARTITIONS, PROPERTIES, are_equal_on_all_disks, prepared
 from tests.manual.runbooks.pages import RUNBOOKS
 from tests.manual.runbooks.running import run

@@ -9,7 +9,7 @@ from raftkafka.broker.backup.controller.expiry import Expiry
 from raftkafka.broker.object_store import takeover
 from raftkafka.broker.tiering import stored_copies
 from raftkafka.model.tiers import Head
-from raftkafka.offline import restoring
+from raftkafka.operations.offline import restoring
 from raftkafka.storage.backup import kept_points
 from tests.simulation.careless import last_copy, restores
 from tests.simulation.careless.mistakes import LATE, MISTYPED, REHEARSAL

@@ -8,7 +8,7 @@ from dataclasses import replace
 from random import Random
 from unittest.mock import patch
 
-from raftkafka.offline import restoring
+from raftkafka.operations.offline import restoring
 from tests.simulation.health import FORM_S
 from tests.simulation.run import until_none
 from tests.simulation.world import World

@@ -10,7 +10,7 @@ import pytest
 from raftkafka.cli import client_tuning
 from raftkafka.cli.commands import root
 from raftkafka.client import Consumer, Producer
-from raftkafka.client_properties.reading import properties_in
+from raftkafka.operations.client_properties.reading import properties_in
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from raftkafka.cli.commands import root
 from raftkafka.cli.conflicts import EXCLUSIVE, NEEDLESS
 from raftkafka.cli.main import main
 from raftkafka.cli.spelling import in_our_words
-from raftkafka.terminal import session
+from raftkafka.operations.terminal import session
 from tests.support.command_lines.command_tree import commands
 from tests.support.rk_in_process import rk_in_process
 

@@ -14,11 +14,11 @@ from raftkafka.client.connection.issued_token import UNKNOWN_LIFETIME_S, token_i
 from raftkafka.client.connection.login import RENEWED_AT, Login
 from raftkafka.client.connection.tokens import Issuer
 from raftkafka.client.types import AuthenticationFailedError, NoTokenError
-from raftkafka.client_properties.security import options_of
 from raftkafka.model.api.links import SourceAccess, SourceTokens
 from raftkafka.model.api.sasl import SaslAuthenticateResponse
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ErrorCode
+from raftkafka.operations.client_properties.security import options_of
 from tests.support.outside_services import Clock, response, serving
 from tests.support.security.issuers import token
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 
 from raftkafka import __version__
-from raftkafka.kafka_scripts.feature_levels import RELEASES
+from raftkafka.operations.kafka_scripts.feature_levels import RELEASES
 from tests.support.paths import ROOT
 from tests.support.release import FIRST_RELEASE, PREVIOUS_RELEASE
 

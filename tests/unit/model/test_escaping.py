@@ -14,7 +14,7 @@ import raftkafka
 from raftkafka.cli.commands import root
 from raftkafka.cli.spelling import in_our_words
 from raftkafka.model.escaping import shell_command, shell_word
-from raftkafka.terminal.output import sentence
+from raftkafka.operations.terminal.output import sentence
 
 NAMES = ["plain", "", "a  b; c", "it's $HOME `true` \\", "*", "~", "-x", "--execute", "--", "주문", "a\n1'\x1b\u202e\\"]
 

@@ -24,7 +24,7 @@ from raftkafka.model.errors import ConfigurationError, StartupError
 from raftkafka.model.features import SUPPORTED
 from raftkafka.model.ids import DirectoryId, NodeId, RaftIndex
 from raftkafka.node.raft_files import raft_path
-from raftkafka.offline.restoring import follow, join
+from raftkafka.operations.offline.restoring import follow, join
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.ports.probe import NullProbe
 from raftkafka.settings.values import Settings, Voter

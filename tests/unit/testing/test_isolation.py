@@ -23,7 +23,14 @@ def test_a_mocked_sleep_does_not_reach_the_nodes(rk_cluster):
 
 def test_no_module_of_a_node_uses_the_name_that_tests_mock():
     """Users patch `asyncio.sleep` to test retries. Code that runs in their process imports it from `asyncio.tasks`."""
-    own_processes = ("cli", "console", "kafka_scripts", "operations/container", "operations/pod", "terminal/session.py")
+    own_processes = (
+        "cli",
+        "console",
+        "operations/kafka_scripts",
+        "operations/container",
+        "operations/pod",
+        "operations/terminal/session.py",
+    )
     modules = [
         each
         for each in ROOT.glob("raftkafka/**/*.py")

@@ -29,9 +29,9 @@ from raftkafka.model.api.backup import DescribeBackupResponse, VerifyBackupRespo
 from raftkafka.model.backup import AT_NEWEST, RestoreReport, RestoreState
 from raftkafka.model.disk_room import size_text
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.terminal.ending import FAILED
-from raftkafka.terminal.live_line import LiveLine
-from raftkafka.terminal.output import as_json, counted, say, show
+from raftkafka.operations.terminal.ending import FAILED
+from raftkafka.operations.terminal.live_line import LiveLine
+from raftkafka.operations.terminal.output import as_json, counted, say, show
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin

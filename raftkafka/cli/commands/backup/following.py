@@ -13,8 +13,8 @@ from raftkafka.cli.commands.backup import report
 from raftkafka.model.api.backup import DescribedRestore
 from raftkafka.model.backup import RestoreReport
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.terminal.live_line import LiveLine
-from raftkafka.terminal.output import sentence
+from raftkafka.operations.terminal.live_line import LiveLine
+from raftkafka.operations.terminal.output import sentence
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin

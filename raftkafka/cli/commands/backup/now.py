@@ -8,7 +8,7 @@ from raftkafka.cli.admin import ask
 from raftkafka.cli.commands.backup import report
 from raftkafka.cli.conflicts import was_typed
 from raftkafka.cli.options import cluster_options
-from raftkafka.terminal.output import show
+from raftkafka.operations.terminal.output import show
 
 
 @click.command()

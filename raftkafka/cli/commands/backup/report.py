@@ -13,7 +13,7 @@ from raftkafka.model.api import backup as api
 from raftkafka.model.backup import RestoreReport, RestoreState
 from raftkafka.model.disk_room import size_text
 from raftkafka.model.risks import age_text, last_point_text
-from raftkafka.terminal.output import counted, line, printable, table
+from raftkafka.operations.terminal.output import counted, line, printable, table
 
 _NEWEST_SHOWN: Final = 10
 """So many of the newest restore points are always listed."""

@@ -97,8 +97,8 @@ class _StoreConfig:
 
     def __init__(self, path: str) -> None:
         # These modules are loaded only if a file is given.
-        from raftkafka.client_properties.files import read_file
-        from raftkafka.client_properties.security import client_properties
+        from raftkafka.operations.client_properties.files import read_file
+        from raftkafka.operations.client_properties.security import client_properties
         from raftkafka.settings.keys.tiering import KEYS
 
         self._path = Path(path)

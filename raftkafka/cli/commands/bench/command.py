@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, cluster_options
-from raftkafka.terminal.output import as_json, line
+from raftkafka.operations.terminal.output import as_json, line
 
 _RECORDS = click.option("--records", metavar="N", type=click.IntRange(min=1), default=1_000_000, show_default=True)
 _SIZE = click.option(
@@ -55,7 +55,7 @@ def producer(
 ) -> None:
     """Send records in batches, until all are acknowledged."""
     from raftkafka.cli.commands.bench.run import produce
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     if not force:
         _check_unused(topic, bootstrap_server, timeout_ms)
@@ -71,7 +71,7 @@ def producer(
 def consumer(topic: str, records: int, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """Read records from the beginning of the topic, at most up to its end."""
     from raftkafka.cli.commands.bench.run import consume
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     found = run(consume(topic, records=records, settings=_consumer(bootstrap_server, timeout_ms)))
     _tell_throughput(found, "read", json=json)
@@ -105,7 +105,7 @@ def latency(
 ) -> None:
     """Measure the time from a record's scheduled send until a consumer receives it."""
     from raftkafka.cli.commands.bench import run as bench_run
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     if not force:
         _check_unused(topic, bootstrap_server, timeout_ms)

@@ -33,9 +33,9 @@ def broker(properties: str, check: bool, with_parent: int | None) -> int:
 def _check(path: str) -> int:
     from raftkafka._input_files import SETTINGS, read_bounded
     from raftkafka.adapters.system.settings_files import load_file
+    from raftkafka.operations.terminal.ending import FAILED
+    from raftkafka.operations.terminal.output import line, printable, say
     from raftkafka.settings.load import UnusableSettingsError
-    from raftkafka.terminal.ending import FAILED
-    from raftkafka.terminal.output import line, printable, say
 
     try:
         loaded = load_file(read_bounded(path, SETTINGS), source=path)

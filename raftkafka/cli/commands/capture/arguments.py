@@ -8,11 +8,11 @@ from contextlib import suppress
 
 import click
 
-from raftkafka.capture.masking import PARTS, VALUES
-from raftkafka.capture.slices import AtOffset, AtTime, Committed, End, Last, Start
 from raftkafka.model.encoding.kafka_types import STRING_MAX_BYTES
+from raftkafka.operations.capture.masking import PARTS, VALUES
+from raftkafka.operations.capture.slices import AtOffset, AtTime, Committed, End, Last, Start
+from raftkafka.operations.text_formats.reset_scope import datetime_ms, duration_ms, scope_of
 from raftkafka.settings.values import INT64_MAX
-from raftkafka.text_formats.reset_scope import datetime_ms, duration_ms, scope_of
 
 
 def topics_of(options: Sequence[str]) -> dict[str, list[int] | None]:

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, cast
 import click
 
 from raftkafka.cli.options import cluster_options
-from raftkafka.terminal.live_line import LiveLine
-from raftkafka.terminal.output import as_json, line, say, table
+from raftkafka.operations.terminal.live_line import LiveLine
+from raftkafka.operations.terminal.output import as_json, line, say, table
 
 if TYPE_CHECKING:
-    from raftkafka.capture.contents import Capture
-    from raftkafka.capture.saving import Selection
     from raftkafka.client.connection.security import SecurityOptions
+    from raftkafka.operations.capture.contents import Capture
+    from raftkafka.operations.capture.saving import Selection
 
 
 @click.command()
@@ -56,9 +56,9 @@ def capture(
     The cluster is only read. `rk up --load FILE` and `rk_cluster(load=FILE)` serve the records at their original offsets. A TIME is
     2024-05-31T13:30:00 (UTC unless it has a zone), @MILLISECONDS since 1970, or an age such as 15m.
     """
-    from raftkafka.capture.saving import Selection
     from raftkafka.cli.commands.capture.arguments import bounds_of, groups_of, masked_parts, topics_of
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.capture.saving import Selection
+    from raftkafka.operations.terminal.session import run
 
     if file in ("", "-"):
         raise click.BadParameter("name a file; a capture cannot go to standard output", param_hint="FILE")
@@ -78,13 +78,13 @@ def capture(
 
 
 async def _save(bootstrap: str, timeout_ms: int, selection: Selection, parts: set[str], file: str) -> Capture:
-    from raftkafka.capture.masking import SECRET_BYTES, Mask
-    from raftkafka.capture.saving import save
-    from raftkafka.capture.source import Source
     from raftkafka.cli.command_config import client_options
     from raftkafka.client.connection.address import protocol_of
     from raftkafka.client.connection.security import client_security
-    from raftkafka.terminal.session import told_when_slow
+    from raftkafka.operations.capture.masking import SECRET_BYTES, Mask
+    from raftkafka.operations.capture.saving import save
+    from raftkafka.operations.capture.source import Source
+    from raftkafka.operations.terminal.session import told_when_slow
 
     security = client_security(cast("SecurityOptions", client_options()), protocol=protocol_of(bootstrap))
     mask = Mask(parts, os.urandom(SECRET_BYTES))

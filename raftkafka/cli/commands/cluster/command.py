@@ -19,8 +19,8 @@ from raftkafka.cli.commands.cluster.upkeep.command import balance, drain, remove
 from raftkafka.cli.commands.cluster.upkeep.report import goal_lines, upkeep_document
 from raftkafka.cli.options import bootstrap_option, cluster_options, node_option, timeout_option
 from raftkafka.model.frozen import frozen
-from raftkafka.terminal.escaping import clear_screen
-from raftkafka.terminal.output import as_json, line, say, sentence, table
+from raftkafka.operations.terminal.escaping import clear_screen
+from raftkafka.operations.terminal.output import as_json, line, say, sentence, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -70,7 +70,7 @@ def status(
     """
     import asyncio
 
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     async def show() -> None:
         async with admin_of(bootstrap_server, timeout_ms, server_properties=server_properties) as admin:

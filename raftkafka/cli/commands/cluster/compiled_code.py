@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from raftkafka.compiled.status import summary
-from raftkafka.terminal.output import line
+from raftkafka.operations.terminal.output import line
 
 if TYPE_CHECKING:
     from raftkafka.model.api.compiled_code import CompiledCode

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from raftkafka.model.frozen import frozen
-from raftkafka.terminal.output import as_json, line, printable
+from raftkafka.operations.terminal.output import as_json, line, printable
 
 if TYPE_CHECKING:
     from raftkafka.model.api.cluster import DescribeClusterResponse

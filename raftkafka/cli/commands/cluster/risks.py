@@ -9,7 +9,7 @@ import click
 
 from raftkafka.cli.admin import admin_of, client_of
 from raftkafka.cli.options import cluster_options, node_option
-from raftkafka.terminal.output import as_json, line, say
+from raftkafka.operations.terminal.output import as_json, line, say
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.added_replicas import AddedReplicas
@@ -94,7 +94,7 @@ def may_stop(
 
     from raftkafka.model.errors import ApiError, ErrorCode
     from raftkafka.model.risks import StopVerdict
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     async def ask() -> Assessment:
         now = asyncio.get_running_loop().time
@@ -138,7 +138,7 @@ def replicate(
     They get up to three, and more than min.insync.replicas. Without an argument, this covers all topics, also the
     internal ones. The command waits for the copies, which continue after Ctrl-C. It may be repeated.
     """
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     async def add() -> AddedReplicas:
         _, admin = client_of(bootstrap_server, timeout_ms, server_properties=server_properties)

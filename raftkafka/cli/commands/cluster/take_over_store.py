@@ -13,7 +13,7 @@ import click
 from raftkafka.cli.admin import with_admin
 from raftkafka.cli.options import bootstrap_option, node_option, timeout_option
 from raftkafka.cli.questions import will_ask, yes_option
-from raftkafka.terminal.output import line, say
+from raftkafka.operations.terminal.output import line, say
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin

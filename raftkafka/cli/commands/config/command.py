@@ -11,7 +11,7 @@ from raftkafka.cli.admin import admin_of, with_admin
 from raftkafka.cli.commands.config.late_uploads import warn_of_late_uploads
 from raftkafka.cli.options import cluster_options, node_option
 from raftkafka.cli.questions import confirm_deletion, will_ask, yes_option
-from raftkafka.terminal.output import as_json, line, say, table
+from raftkafka.operations.terminal.output import as_json, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.cli.commands.config.target import Target
@@ -60,7 +60,7 @@ def describe(
     client quotas.
     """
     from raftkafka.cli.commands.config.target import target_of
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     wanted = target_of(**target, needed=False)
     if wanted is None or wanted.is_client:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin

@@ -12,8 +12,8 @@ import click
 from raftkafka.cli.commands.consume.times import Time
 from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, cluster_options
 from raftkafka.cli.schema_access import registry_of
-from raftkafka.terminal.ending import FAILED
-from raftkafka.terminal.output import counted, say
+from raftkafka.operations.terminal.ending import FAILED
+from raftkafka.operations.terminal.output import counted, say
 
 
 @click.command()
@@ -88,7 +88,7 @@ def consume(
     from raftkafka.cli.commands.consume.partitions import Reading
     from raftkafka.cli.commands.consume.transactions import Marking
     from raftkafka.client.consumer.consumer import Consumer
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     try:
         form = formats.FORMS["json" if json else format] if template is None else formats.template(template)

@@ -10,11 +10,11 @@ from typing import Any
 from raftkafka.cli.commands.consume.formats import FORMS, Form, MarkedRecord, document, json_line
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.escaping import printable, without_controls
+from raftkafka.operations.terminal.json_text import json_text
+from raftkafka.operations.terminal.output import say
 from raftkafka.record.iterate import Record
 from raftkafka.schemas.decoder import Decoded, DecodedRecord, Decoder
 from raftkafka.schemas.naming import with_message
-from raftkafka.terminal.json_text import json_text
-from raftkafka.terminal.output import say
 
 
 async def decoded_lines(

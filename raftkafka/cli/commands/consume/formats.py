@@ -8,8 +8,8 @@ from typing import Any, Final
 
 from raftkafka.cli.escapes import unescaped
 from raftkafka.client.types import TopicPartition
+from raftkafka.operations.terminal.json_text import json_text
 from raftkafka.record.iterate import Record
-from raftkafka.terminal.json_text import json_text
 
 Form = Callable[[TopicPartition, Record], bytes]
 """Gives the output of a record."""

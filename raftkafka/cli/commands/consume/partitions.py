@@ -23,10 +23,10 @@ from raftkafka.client.consumer.consumer import Consumer
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.operations.terminal.escaping import for_terminal
+from raftkafka.operations.terminal.output import no_partition, say
+from raftkafka.operations.terminal.session import told_when_slow
 from raftkafka.record.iterate import Record
-from raftkafka.terminal.escaping import for_terminal
-from raftkafka.terminal.output import no_partition, say
-from raftkafka.terminal.session import told_when_slow
 
 _POLL_MS: Final = 500
 _TOPIC_WAIT_S: Final = 1.0

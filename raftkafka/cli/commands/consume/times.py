@@ -17,7 +17,7 @@ class Time(click.ParamType):  # type: ignore[type-arg]  # generic only in recent
         with suppress(ValueError):
             if 0 <= int(value) < 1 << 63:
                 return int(value)
-        from raftkafka.text_formats.reset_scope import datetime_ms, duration_ms
+        from raftkafka.operations.text_formats.reset_scope import datetime_ms, duration_ms
 
         with suppress(click.BadParameter):
             return max(0, round(time.time() * 1000) - duration_ms(value))

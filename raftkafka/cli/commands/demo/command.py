@@ -9,7 +9,7 @@ from pathlib import Path
 import click
 
 from raftkafka.cli.commands.up import stop_on_term
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 
 @click.command()
@@ -40,7 +40,7 @@ def demo(log: Path | None, lines: int, directory: Path, keep: bool, hold: bool) 
     """
     from raftkafka.cli.commands.demo.log import choose, lines_of
     from raftkafka.cli.commands.demo.run import Demonstration
-    from raftkafka.terminal.progress import Story
+    from raftkafka.operations.terminal.progress import Story
 
     story = Story()
     chosen = choose(log)

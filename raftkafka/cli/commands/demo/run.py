@@ -18,8 +18,8 @@ from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.escaping import shell_word
 from raftkafka.operations.local.layout import NodePlace, free_ports, plan, prepare
 from raftkafka.operations.local.processes import Children
-from raftkafka.terminal.output import line, table
-from raftkafka.terminal.progress import Story
+from raftkafka.operations.terminal.output import line, table
+from raftkafka.operations.terminal.progress import Story
 
 TOPIC: Final = "logs"
 PARTITIONS: Final = 3

@@ -14,8 +14,8 @@ from raftkafka.cli.commands.group.redrive import redrive
 from raftkafka.cli.commands.group.reset import reset_offsets
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.wide import wide_option
-from raftkafka.terminal.escaping import clear_screen
-from raftkafka.terminal.output import as_json, line, say, table
+from raftkafka.operations.terminal.escaping import clear_screen
+from raftkafka.operations.terminal.output import as_json, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -55,7 +55,7 @@ def list_(
     from raftkafka.cli.commands.group.report import list_table
     from raftkafka.cli.commands.group.totals import totals_of
     from raftkafka.client.admin.every_broker import whole_or_known
-    from raftkafka.terminal.session import run, told_when_slow
+    from raftkafka.operations.terminal.session import run, told_when_slow
 
     async def ask() -> tuple[Sequence[ListedGroup], Mapping[str, Mapping[str, int | None]], Exception | None]:
         servers, admin = client_of(bootstrap_server, timeout_ms)
@@ -209,7 +209,7 @@ def remove_members(
     """
     if everyone == bool(members):
         raise click.UsageError("name the members, or use --all")
-    from raftkafka.terminal.output import printable
+    from raftkafka.operations.terminal.output import printable
 
     removed = with_admin(
         bootstrap_server,

@@ -8,7 +8,7 @@ import click
 
 from raftkafka.cli.admin import ask
 from raftkafka.cli.options import cluster_options
-from raftkafka.terminal.output import as_json, line, say, table
+from raftkafka.operations.terminal.output import as_json, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.dead_letters import DeadLetter

@@ -11,7 +11,7 @@ from raftkafka.cli.admin import with_admin
 from raftkafka.cli.commands.group.reset import is_share_group
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.questions import confirm_deletion, yes_option
-from raftkafka.terminal.output import as_json, joined, line
+from raftkafka.operations.terminal.output import as_json, joined, line
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -43,7 +43,7 @@ def delete_offsets(name: str, topics: Sequence[str], bootstrap_server: str, time
     A share group must be empty, and forgets whole topics only.
     """
     from raftkafka.client.types import TopicPartition
-    from raftkafka.text_formats.reset_scope import scope_of
+    from raftkafka.operations.text_formats.reset_scope import scope_of
 
     scope = scope_of(topics)
 

@@ -14,7 +14,7 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.consumer_groups import STATIC_LEAVE_EPOCH
 from raftkafka.model.api.groups import GroupEvent
 from raftkafka.model.api.history import DescribePartitionHistoryResponse
-from raftkafka.terminal.output import printable
+from raftkafka.operations.terminal.output import printable
 
 _CAUSES: Final[dict[Cause, str]] = {
     "revoking": "it was told to, and has not confirmed",

@@ -16,8 +16,8 @@ from raftkafka.client.admin.partition_history import at
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.errors import RaftKafkaError
+from raftkafka.operations.terminal.output import say, sentence
 from raftkafka.record.iterate import Record
-from raftkafka.terminal.output import say, sentence
 
 WATCH_S: Final = 6
 """Clients commit every 5 s by default, so a member that keeps up shows it within this time."""

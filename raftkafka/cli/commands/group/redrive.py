@@ -8,7 +8,7 @@ import click
 
 from raftkafka.cli.admin import client_of
 from raftkafka.cli.options import cluster_options
-from raftkafka.terminal.output import as_json, line, say, table
+from raftkafka.operations.terminal.output import as_json, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.redrive import Redriven
@@ -25,7 +25,7 @@ def redrive(name: str, topic: str | None, dry_run: bool, bootstrap_server: str, 
     Produces each failed record to the group's retry topic, so that no other group gets it. Continues where the last
     run ended. Waits while another run is sending. Names each letter that cannot be sent back, and then exits with 1.
     """
-    from raftkafka.terminal.session import run, told_when_slow
+    from raftkafka.operations.terminal.session import run, told_when_slow
 
     async def send() -> Redriven:
         servers, admin = client_of(bootstrap_server, timeout_ms)

@@ -10,8 +10,8 @@ import click
 
 from raftkafka.cli.admin import with_admin
 from raftkafka.cli.options import cluster_options
-from raftkafka.terminal.output import as_json, line, say, table
-from raftkafka.text_formats.reset_targets import partitions_of, reset_of
+from raftkafka.operations.terminal.output import as_json, line, say, table
+from raftkafka.operations.text_formats.reset_targets import partitions_of, reset_of
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -62,8 +62,8 @@ def reset_offsets(
     """
     if dry_run and execute:
         raise click.BadParameter("choose one of --dry-run and --execute", param_hint="--execute")
-    from raftkafka.text_formats.offsets_file import write_offsets
-    from raftkafka.text_formats.reset_scope import scope_of
+    from raftkafka.operations.text_formats.offsets_file import write_offsets
+    from raftkafka.operations.text_formats.reset_scope import scope_of
 
     reset = reset_of(how, name)
     scope = scope_of(topics)

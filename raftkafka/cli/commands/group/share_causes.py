@@ -25,7 +25,7 @@ from raftkafka.model.escaping import shell_command
 from raftkafka.model.listing import some
 from raftkafka.model.queues import GROUPS_CONFIG, KEYS_CONFIG, RATE_CONFIG, groups_in
 from raftkafka.model.topics import RETRY_PREFIX
-from raftkafka.terminal.output import say, sentence
+from raftkafka.operations.terminal.output import say, sentence
 
 _RANGES_SHOWN: Final = 5
 _TOPICS_SHOWN: Final = 5

@@ -12,7 +12,7 @@ from raftkafka.cli.options import cluster_options
 from raftkafka.cli.questions import confirm_deletion, yes_option
 from raftkafka.model.api.schedules import LISTED_MAX
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.terminal.output import as_json, line, table
+from raftkafka.operations.terminal.output import as_json, line, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin

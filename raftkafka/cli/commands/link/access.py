@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import dataclasses
 
-from raftkafka.client_properties.reading import ClientProperties
-from raftkafka.client_properties.security import check_untaken, take_protocol
 from raftkafka.model.api.links import SourceAccess
+from raftkafka.operations.client_properties.reading import ClientProperties
+from raftkafka.operations.client_properties.security import check_untaken, take_protocol
 
 
 def access_of(properties: ClientProperties) -> SourceAccess:
@@ -17,7 +17,7 @@ def access_of(properties: ClientProperties) -> SourceAccess:
     protocol = take_protocol(properties)
     access = _login(properties) if protocol.has_logins else SourceAccess()
     if protocol.encrypts:
-        from raftkafka.client_properties.tls import source_tls_of
+        from raftkafka.operations.client_properties.tls import source_tls_of
 
         access = dataclasses.replace(access, tls=source_tls_of(properties))
     check_untaken(properties, protocol)
@@ -25,12 +25,12 @@ def access_of(properties: ClientProperties) -> SourceAccess:
 
 
 def _login(properties: ClientProperties) -> SourceAccess:
-    from raftkafka.client_properties.login import credentials_of, login_module_of
+    from raftkafka.operations.client_properties.login import credentials_of, login_module_of
     from raftkafka.settings.sasl import OAUTHBEARER
 
     mechanism, options = login_module_of(properties)
     if mechanism == OAUTHBEARER:
-        from raftkafka.client_properties.tokens import source_tokens_of
+        from raftkafka.operations.client_properties.tokens import source_tokens_of
 
         return SourceAccess(sasl_mechanism=mechanism, tokens=source_tokens_of(properties, options))
     user, password = credentials_of(properties, options)

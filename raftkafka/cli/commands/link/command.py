@@ -19,8 +19,8 @@ from raftkafka.cli.options import cluster_options
 from raftkafka.cli.questions import confirm_deletion, will_ask, yes_option
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.escaping import shell_command
-from raftkafka.terminal.ending import FAILED
-from raftkafka.terminal.output import as_json, counted, say, show
+from raftkafka.operations.terminal.ending import FAILED
+from raftkafka.operations.terminal.output import as_json, counted, say, show
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from raftkafka.cli.commands.link import documents, report
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.escaping import shell_command
-from raftkafka.terminal.output import as_json, say
+from raftkafka.operations.terminal.output import as_json, say
 
 if TYPE_CHECKING:
     from raftkafka.model.api.links import PromoteLinkResponse

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from raftkafka.terminal.output import counted, line, printable, table
+from raftkafka.operations.terminal.output import counted, line, printable, table
 
 if TYPE_CHECKING:
     from raftkafka.model.api.links import (

@@ -9,7 +9,7 @@ import click
 
 from raftkafka.cli.admin import admin_of, ask
 from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, bootstrap_option, timeout_option
-from raftkafka.terminal.output import counted, line, say
+from raftkafka.operations.terminal.output import counted, line, say
 
 
 @click.command()
@@ -26,7 +26,7 @@ def resend(file: Path, topics: tuple[str, ...], accept_expiry: bool, bootstrap_s
     """
     from raftkafka.cli.command_config import client_options
     from raftkafka.cli.commands.link.resending import Salvaged
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     salvaged = Salvaged(file, topics)
 

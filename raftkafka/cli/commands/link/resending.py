@@ -21,8 +21,8 @@ from raftkafka.client.admin.admin import Admin
 from raftkafka.client.producer.producer import Producer
 from raftkafka.client.types import RecordMetadata, WallClock
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
-from raftkafka.terminal.output import counted, sentence
-from raftkafka.text_formats.lines import LINE_MAX_BYTES, read_file
+from raftkafka.operations.terminal.output import counted, sentence
+from raftkafka.operations.text_formats.lines import LINE_MAX_BYTES, read_file
 
 _BATCH_BYTES_MAX: Final = 512 << 10
 _SETTINGS: Final[dict[str, Any]] = {

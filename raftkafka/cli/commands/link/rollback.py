@@ -10,7 +10,7 @@ import click
 from raftkafka.cli.admin import ask
 from raftkafka.cli.options import bootstrap_option, timeout_option
 from raftkafka.model.escaping import shell_command
-from raftkafka.terminal.output import counted, line, say
+from raftkafka.operations.terminal.output import counted, line, say
 
 
 @click.command("prepare-rollback")
@@ -37,8 +37,8 @@ def prepare_rollback(
     from raftkafka.cli.command_config import COMMAND_CONFIG
     from raftkafka.cli.commands.link.salvaging import read_report
     from raftkafka.client.admin.admin import Admin
-    from raftkafka.client_properties.files import read_file
-    from raftkafka.client_properties.security import options_of
+    from raftkafka.operations.client_properties.files import read_file
+    from raftkafka.operations.client_properties.security import options_of
     from raftkafka.operations.rollback.kafka import Kafka
     from raftkafka.operations.rollback.mirror_maker import Side
     from raftkafka.operations.rollback.preparing import prepare
@@ -73,12 +73,12 @@ def finish_rollback(file: Path, wait_ms: int, timeout_ms: int) -> None:
     FILE is the one that prepare-rollback has written, and names both clusters. Stop the applications first. Once Kafka
     has every committed record, the command moves the groups there and restores Kafka's size limits.
     """
-    from raftkafka.client_properties.security import options_of
     from raftkafka.operations.admin_clients import new_client
+    from raftkafka.operations.client_properties.security import options_of
     from raftkafka.operations.rollback import mirror_maker
     from raftkafka.operations.rollback.finishing import Finishing
     from raftkafka.operations.rollback.kafka import Kafka
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     rollback = mirror_maker.read(file)
     new, old = rollback.new, rollback.old

@@ -8,7 +8,7 @@ import click
 
 from raftkafka.cli.admin import admin_of, client_of
 from raftkafka.cli.options import bootstrap_option, timeout_option
-from raftkafka.terminal.ending import FAILED
+from raftkafka.operations.terminal.ending import FAILED
 
 
 @click.command()
@@ -24,7 +24,7 @@ def salvage(report: Path, promoted: str, topics: tuple[str, ...], bootstrap_serv
     changes nothing. It exits with 1 if it cannot print all such records.
     """
     from raftkafka.cli.commands.link.salvaging import Salvage, read_report
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     ends = read_report(report)
 

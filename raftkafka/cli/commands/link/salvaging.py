@@ -21,9 +21,9 @@ from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.ids import NO_NODE
 from raftkafka.model.topics import INTERNAL_TOPICS
-from raftkafka.terminal.json_text import json_text
-from raftkafka.terminal.output import counted, say, sentence
-from raftkafka.text_formats import json_file
+from raftkafka.operations.terminal.json_text import json_text
+from raftkafka.operations.terminal.output import counted, say, sentence
+from raftkafka.operations.text_formats import json_file
 
 ELECTIONS_S: Final = 5.0
 """How long the command waits for the leaders of a site that has just started."""

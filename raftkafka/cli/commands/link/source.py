@@ -76,7 +76,7 @@ class Source:
         if servers is not None:
             self._set_servers(servers, "--from")
         elif _SERVERS in given:
-            from raftkafka.client_properties.security import client_properties
+            from raftkafka.operations.client_properties.security import client_properties
 
             properties = client_properties(given)
             self._set_servers(properties.take(_SERVERS) or "", properties.label(_SERVERS))
@@ -120,7 +120,7 @@ class Source:
     def _access_of(self, given: Mapping[str, str]) -> SourceAccess:
         """A prefix of the servers, as in SSL://host:9093, stands in for `security.protocol`."""
         from raftkafka.cli.commands.link.access import access_of
-        from raftkafka.client_properties.security import PROTOCOL, client_properties
+        from raftkafka.operations.client_properties.security import PROTOCOL, client_properties
 
         if self._protocol is not None:
             given = {PROTOCOL: self._protocol, **given}
@@ -131,6 +131,6 @@ class Source:
 
 
 def _properties_in(path: str) -> dict[str, str]:
-    from raftkafka.client_properties.files import read_file
+    from raftkafka.operations.client_properties.files import read_file
 
     return read_file(path)

@@ -93,8 +93,8 @@ def lint(
 
 
 def _report(found: Sequence[Finding], files: int, *, strict: bool, json: bool) -> int:
+    from raftkafka.operations.terminal.output import as_json, line, printable
     from raftkafka.settings.files.findings import Level
-    from raftkafka.terminal.output import as_json, line, printable
 
     errors = sum(each.level is Level.ERROR for each in found)
     warnings = sum(each.level is Level.WARNING for each in found)

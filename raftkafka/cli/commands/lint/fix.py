@@ -18,10 +18,10 @@ from raftkafka.adapters.system.settings_files import lint_files
 from raftkafka.cli.conflicts import one_value_each
 from raftkafka.model.frozen import frozen
 from raftkafka.operations.repair import Draft, Known, Repair, repair
+from raftkafka.operations.terminal.output import as_json, line, printable, say
 from raftkafka.settings.files.findings import Finding, Level
 from raftkafka.settings.files.hiding import without_secrets
 from raftkafka.settings.parsers import integer, listener
-from raftkafka.terminal.output import as_json, line, printable, say
 
 
 @frozen

@@ -18,7 +18,7 @@ from raftkafka.cli.options import DEFAULT_TIMEOUT_MS, bootstrap_option, json_opt
 from raftkafka.model.escaping import shell_command
 
 if TYPE_CHECKING:
-    from raftkafka.offline.elections import NewAdmin
+    from raftkafka.operations.offline.elections import NewAdmin
 
 
 @click.group(no_args_is_help=True)
@@ -38,8 +38,8 @@ def dump(files: Sequence[str], deep: bool, offset: int | None, max_batches: int 
     FILE ends in .log, .index, .timeindex, .txnindex (aborted transactions) or .snapshot (producers). The format follows
     kafka-dump-log. The exit code is 1 if a batch or file is damaged.
     """
-    from raftkafka.terminal.output import say
-    from raftkafka.text_formats.segments import Dump, told_gaps
+    from raftkafka.operations.terminal.output import say
+    from raftkafka.operations.text_formats.segments import Dump, told_gaps
 
     sound, gaps = True, told_gaps(files)
     for path in files:
@@ -62,9 +62,9 @@ def verify(paths: Sequence[str], deep: bool, json: bool) -> int:
     For a directory, checks every segment in it. Prints each problem with its location, and exits with code 1 if there
     is any. Bytes that a killed node has left only in its write journal are reported, but are not a problem.
     """
-    from raftkafka.offline.journal_gaps import journal_gaps
-    from raftkafka.terminal.output import as_json, line
-    from raftkafka.text_formats.segments import segments_of, verified
+    from raftkafka.operations.offline.journal_gaps import journal_gaps
+    from raftkafka.operations.terminal.output import as_json, line
+    from raftkafka.operations.text_formats.segments import segments_of, verified
 
     segments = [path for named in paths for path in segments_of(named)]
     gaps = journal_gaps(segments)
@@ -116,8 +116,8 @@ def replay(directory: str) -> int:
     import asyncio
 
     from raftkafka.model.listing import some
-    from raftkafka.offline.replaying import mark_replayed, replay_journal
-    from raftkafka.terminal.output import line, say
+    from raftkafka.operations.offline.replaying import mark_replayed, replay_journal
+    from raftkafka.operations.terminal.output import line, say
 
     warn_if_root([directory])
     replayed = asyncio.run(replay_journal(directory))
@@ -187,8 +187,8 @@ def repair(
 async def _repair(
     directory: str, metadata_dir: str | None, copies: Sequence[str], new_admin: NewAdmin | None, *, execute: bool
 ) -> int:
-    from raftkafka.offline import repairing
-    from raftkafka.terminal.output import line
+    from raftkafka.operations.offline import repairing
+    from raftkafka.operations.terminal.output import line
 
     possible = refused = 0
     repairs = repairing.repair(
@@ -226,7 +226,7 @@ def prepare(directories: Sequence[str], bootstrap_server: str, timeout_ms: int) 
     """
     from raftkafka.cli.admin import ask
     from raftkafka.cli.commands.log import internal_topics
-    from raftkafka.terminal.output import counted, line
+    from raftkafka.operations.terminal.output import counted, line
 
     counts = internal_topics.partition_counts(directories)
     ask(bootstrap_server, timeout_ms, lambda admin: internal_topics.create(admin, counts, timeout_s=timeout_ms / 1000))
@@ -254,8 +254,8 @@ def adopt(properties: str, directories: Sequence[str], accept_deletion: bool) ->
 
 async def _adopt(properties: str, directories: Sequence[str], *, accepts_deletion: bool) -> int:
     from raftkafka.node.main import load_settings
-    from raftkafka.offline.adopting import Refused, adopt_each
-    from raftkafka.terminal.output import line, say, sentence
+    from raftkafka.operations.offline.adopting import Refused, adopt_each
+    from raftkafka.operations.terminal.output import line, say, sentence
 
     refused = partitions = records = 0
     others: set[int] = set()

@@ -13,10 +13,10 @@ from raftkafka.client.admin.admin import Admin
 from raftkafka.client.connection.first_contact import FirstContact
 from raftkafka.client.connection.pool import Connect
 from raftkafka.client.connection.security import client_security
-from raftkafka.client_properties.files import read_file
-from raftkafka.client_properties.security import options_of
 from raftkafka.operations.admin_clients import CONNECT_TIMEOUT_MS_MAX, new_client
 from raftkafka.operations.as_node import as_node
+from raftkafka.operations.client_properties.files import read_file
+from raftkafka.operations.client_properties.security import options_of
 from raftkafka.operations.cluster_file.connection import Operator, connect_if_current
 
 CLIENT_ID: Final = "rk-admin"

@@ -13,7 +13,7 @@ from raftkafka.cli.conflicts import was_typed
 from raftkafka.cli.escapes import unescaped
 from raftkafka.cli.options import CONNECT_TIMEOUT_MS_MAX, bootstrap_option, json_option, timeout_option
 from raftkafka.cli.schema_access import registry_of
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 if TYPE_CHECKING:
     from raftkafka.client.types import Headers
@@ -93,7 +93,7 @@ def produce(
     from raftkafka.cli.commands.produce.retention import Configs, configs_of
     from raftkafka.cli.commands.produce.sending import Sending
     from raftkafka.cli.commands.produce.text import Text
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     if key_separator == "":
         raise click.BadParameter("must not be empty", param_hint="--key-separator")

@@ -13,7 +13,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
-from raftkafka.text_formats.lines import CHUNK_BYTES, read_file
+from raftkafka.operations.text_formats.lines import CHUNK_BYTES, read_file
 
 PAUSE_S: Final = 2.0
 """A pipe that is silent for so long counts as a live stream, whose lines must not wait."""

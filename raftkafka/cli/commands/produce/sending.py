@@ -23,10 +23,10 @@ from raftkafka.client.producer.producer import Producer
 from raftkafka.client.types import BatchMetadata, Headers, RecordMetadata, WallClock
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.rate import Pace
-from raftkafka.terminal.live_line import LiveLine
-from raftkafka.terminal.output import as_json, no_partition, say, sentence
-from raftkafka.terminal.session import told_when_slow
-from raftkafka.text_formats.lines import read_descriptor, read_file
+from raftkafka.operations.terminal.live_line import LiveLine
+from raftkafka.operations.terminal.output import as_json, no_partition, say, sentence
+from raftkafka.operations.terminal.session import told_when_slow
+from raftkafka.operations.text_formats.lines import read_descriptor, read_file
 
 if TYPE_CHECKING:
     from raftkafka.schemas.encoder import Encoder

@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Callable
 from typing import Final
 
 from raftkafka.model.text_files import wide_encoding
-from raftkafka.text_formats.lines import grouped, read_groups
+from raftkafka.operations.text_formats.lines import grouped, read_groups
 
 _MARK: Final = codecs.BOM_UTF8
 _BINARY: Final = re.compile(rb"[\x00-\x08\x0e-\x1a\x1c-\x1f]")

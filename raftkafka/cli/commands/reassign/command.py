@@ -10,7 +10,7 @@ import click
 
 from raftkafka.cli.admin import with_admin
 from raftkafka.cli.options import cluster_options
-from raftkafka.terminal.output import as_json, joined, line, table
+from raftkafka.operations.terminal.output import as_json, joined, line, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -86,7 +86,7 @@ def generate(
     `rk cluster balance` evens out all topics together, and also weighs their sizes.
     """
     from raftkafka.client.admin.replica_placement import SpreadError, machines_of, spread
-    from raftkafka.text_formats.reassignments import as_file, assignment_of
+    from raftkafka.operations.text_formats.reassignments import as_file, assignment_of
 
     try:
         wanted = [int(each) for each in brokers.split(",")]
@@ -115,7 +115,7 @@ def verify(file: Path, bootstrap_server: str, timeout_ms: int, json: bool) -> in
 
     The exit code is 1 until all of them are complete.
     """
-    from raftkafka.text_formats.reassignments import MoveState, assignment_of, describe_state, state_of
+    from raftkafka.operations.text_formats.reassignments import MoveState, assignment_of, describe_state, state_of
 
     targets = _targets(file)
 
@@ -178,8 +178,8 @@ def list_(bootstrap_server: str, timeout_ms: int, json: bool) -> None:
 def _targets(file: Path) -> dict[TopicPartition, Sequence[int]]:
     """Read a reassignment file in Kafka's format. Raises BadParameter."""
     from raftkafka.model.errors import RaftKafkaError
-    from raftkafka.text_formats import json_file
-    from raftkafka.text_formats.reassignments import parse_moves
+    from raftkafka.operations.text_formats import json_file
+    from raftkafka.operations.text_formats.reassignments import parse_moves
 
     try:
         return json_file.read(str(file), parse_moves)

@@ -13,7 +13,7 @@ from raftkafka.cli.questions import confirm_deletion, yes_option
 from raftkafka.model.api.schedules import LISTED_MAX
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.schedules import schedule_of
-from raftkafka.terminal.output import as_json, line, no_partition, say, table
+from raftkafka.operations.terminal.output import as_json, line, no_partition, say, table
 
 if TYPE_CHECKING:
     from raftkafka.cli.commands.schedule.report import Preview

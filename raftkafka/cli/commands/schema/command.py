@@ -15,7 +15,7 @@ from raftkafka.cli.commands.schema.levels import LEVELS, Call, config_path, read
 from raftkafka.cli.options import bootstrap_option, cluster_options, timeout_option
 from raftkafka.cli.questions import confirm_deletion, has_yes, will_ask, yes_option
 from raftkafka.cli.schema_access import registry_of
-from raftkafka.terminal.output import as_json, line, say, table
+from raftkafka.operations.terminal.output import as_json, line, say, table
 
 
 @click.group(no_args_is_help=True)
@@ -36,7 +36,7 @@ def _schema_options[Command: Callable[..., Any]](command: Command) -> Command:
 
 
 def _ask(work: Callable[[Call], Awaitable[Any]], where: dict[str, Any]) -> Any:
-    from raftkafka.terminal.session import run
+    from raftkafka.operations.terminal.session import run
 
     async def ask() -> Any:
         async with registry_of(**where) as (registry, _):

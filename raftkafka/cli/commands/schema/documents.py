@@ -28,7 +28,7 @@ def path_of(subject: str, version: object = None) -> str:
 
 def request_of(file: str, kind: str | None, references: Sequence[str]) -> dict[str, Any]:
     """The body that registers or checks the schema in `file`, or in stdin for `-`."""
-    from raftkafka.text_formats.json_file import read_text
+    from raftkafka.operations.text_formats.json_file import read_text
 
     if (kind := kind or _TYPES.get(Path(file).suffix.lower())) is None:
         raise click.UsageError(f"--type is needed, unless the name of the file ends in {' or '.join(_TYPES)}")

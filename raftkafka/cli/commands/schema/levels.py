@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from raftkafka.cli.commands.schema.documents import path_of
 from raftkafka.model.errors import RaftKafkaError
-from raftkafka.terminal.json_text import json_text
+from raftkafka.operations.terminal.json_text import json_text
 
 LEVELS: Final = ("BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE")
 _LEVEL: Final = "compatibilityLevel"

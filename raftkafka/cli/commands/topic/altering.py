@@ -8,7 +8,7 @@ import click
 
 from raftkafka.cli.admin import ask, with_admin
 from raftkafka.cli.options import cluster_options
-from raftkafka.terminal.output import as_json, counted, joined, line, say
+from raftkafka.operations.terminal.output import as_json, counted, joined, line, say
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin

@@ -15,8 +15,8 @@ from raftkafka.cli.conflicts import one_value_each
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.wide import wide_option
 from raftkafka.model.schedules import HIDDEN_PREFIXES
-from raftkafka.terminal.ending import FAILED
-from raftkafka.terminal.output import as_json, counted, line, say, table
+from raftkafka.operations.terminal.ending import FAILED
+from raftkafka.operations.terminal.output import as_json, counted, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -150,7 +150,7 @@ def describe(topics: Sequence[str], wide: bool, bootstrap_server: str, timeout_m
     from raftkafka.cli.commands.topic.configs import UNKNOWN, config_lines, configs_of
     from raftkafka.cli.commands.topic.figures import Figures, figures_of
     from raftkafka.client.admin.leaderless import named
-    from raftkafka.terminal.session import run, told_when_slow
+    from raftkafka.operations.terminal.session import run, told_when_slow
 
     async def ask() -> tuple[Figures, dict[str, dict[str, Any]]]:
         servers, admin = client_of(bootstrap_server, timeout_ms)

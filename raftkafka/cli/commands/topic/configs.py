@@ -16,7 +16,7 @@ from raftkafka.client.admin.many import ask_each
 from raftkafka.model.api.configs import ConfigSource, DescribedConfig, ResourceType
 from raftkafka.model.disk_room import size_text
 from raftkafka.model.errors import ApiError
-from raftkafka.terminal.output import counted
+from raftkafka.operations.terminal.output import counted
 
 UNKNOWN: Final = {"configs": None, "retention": None}
 _UNITS_MS: Final = {"day": 86_400_000, "hour": 3_600_000, "minute": 60_000, "second": 1_000, "millisecond": 1}

@@ -10,7 +10,7 @@ import click
 from raftkafka.cli.admin import with_admin
 from raftkafka.cli.options import cluster_options
 from raftkafka.cli.questions import confirm_deletion, yes_option
-from raftkafka.terminal.output import as_json, line
+from raftkafka.operations.terminal.output import as_json, line
 
 if TYPE_CHECKING:
     from raftkafka.cli.commands.topic.losses import Cut

@@ -15,7 +15,7 @@ from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.backup import RestoreState
 from raftkafka.model.errors import ApiError
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 _ROUNDS: Final = 5
 """Each takes a part of the timeout, and begins with the leaders of that moment."""

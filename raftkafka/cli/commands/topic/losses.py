@@ -15,7 +15,7 @@ from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.cluster import TopicMetadata
 from raftkafka.model.api.offsets import EARLIEST, LATEST
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.terminal.output import counted, no_partition
+from raftkafka.operations.terminal.output import counted, no_partition
 
 ALL_RECORDS: Final = -1
 _WAIT_S: Final = 5.0

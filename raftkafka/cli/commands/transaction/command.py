@@ -9,7 +9,7 @@ import click
 
 from raftkafka.cli.admin import with_admin
 from raftkafka.cli.options import cluster_options, topic_partition
-from raftkafka.terminal.output import as_json, line, say, table
+from raftkafka.operations.terminal.output import as_json, line, say, table
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin
@@ -41,7 +41,7 @@ def transaction() -> None:
 def list_(states: Sequence[str], open_for: str | None, bootstrap_server: str, timeout_ms: int, json: bool) -> None:
     """List transactional ids with the state of their transactions."""
     from raftkafka.client.admin.every_broker import whole_or_known
-    from raftkafka.text_formats.reset_scope import duration_ms
+    from raftkafka.operations.text_formats.reset_scope import duration_ms
 
     longer_than_ms = -1 if open_for is None else duration_ms(open_for, "--open-for")
 
@@ -202,7 +202,7 @@ def find_hanging(topics: Sequence[str], open_for: str, bootstrap_server: str, ti
     from raftkafka.client.admin.leaderless import check_none
     from raftkafka.client.admin.open_transactions import open_transactions, partitions_to_search
     from raftkafka.client.types import WallClock
-    from raftkafka.text_formats.reset_scope import duration_ms
+    from raftkafka.operations.text_formats.reset_scope import duration_ms
 
     before_ms = WallClock().now_ms() - duration_ms(open_for, "--open-for")
 

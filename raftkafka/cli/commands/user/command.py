@@ -12,7 +12,7 @@ from raftkafka.cli.admin import with_admin
 from raftkafka.cli.options import bootstrap_option, cluster_options, node_option, timeout_option, warn_of_principal
 from raftkafka.cli.questions import confirm_deletion, yes_option
 from raftkafka.model.errors import ConfigurationError
-from raftkafka.terminal.output import as_json, line, say, table
+from raftkafka.operations.terminal.output import as_json, line, say, table
 
 
 @click.group(no_args_is_help=True)

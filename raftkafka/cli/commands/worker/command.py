@@ -120,11 +120,11 @@ def worker(
     from raftkafka.client.jobs.marks import READER_RACK
     from raftkafka.client.share.consumer import ShareConsumer
     from raftkafka.model.topics import why_illegal
+    from raftkafka.operations.terminal.session import told_when_slow
     from raftkafka.tasks.connection import use_in_worker
     from raftkafka.tasks.gate import Gate
     from raftkafka.tasks.registry import REGISTRY
     from raftkafka.tasks.running import run_job
-    from raftkafka.terminal.session import told_when_slow
 
     if ":" in function and (not topic or group is None):
         raise click.MissingParameter(param_hint="'--group'" if topic else "'--topic'", param_type="option")

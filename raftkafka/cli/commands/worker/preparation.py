@@ -13,11 +13,11 @@ from raftkafka.client.jobs.results import provide_results
 from raftkafka.client.share.group_setup import GroupSetup
 from raftkafka.model.errors import ApiError, ConfigurationError
 from raftkafka.model.queues import QUEUE_PREFIX, groups_of, marks_topic, results_topic
+from raftkafka.operations.terminal.output import say, sentence
 from raftkafka.tasks.application import VARIABLE
 from raftkafka.tasks.gate import Gate
 from raftkafka.tasks.queues import Queue, check_known
 from raftkafka.tasks.registry import REGISTRY
-from raftkafka.terminal.output import say, sentence
 
 
 async def prepare(

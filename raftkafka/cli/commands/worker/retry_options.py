@@ -14,7 +14,7 @@ from raftkafka.client.admin.job_topics import own_configs
 from raftkafka.client.share.rules import BACKOFF, LIMIT
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 
 def configs_of(attempts: int | None, backoff_ms: int | None) -> dict[str, str]:

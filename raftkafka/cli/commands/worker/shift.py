@@ -20,8 +20,8 @@ import uvloop
 
 from raftkafka.cli.commands.worker.log_setup import set_up_logging
 from raftkafka.client.share.consumer import ShareConsumer
-from raftkafka.terminal.ending import FAILED, INTERRUPTED
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.ending import FAILED, INTERRUPTED
+from raftkafka.operations.terminal.output import say
 
 EXIT_WITHIN_S: Final = 10.0
 """How long the process may live on after its work has ended, or after the second signal."""

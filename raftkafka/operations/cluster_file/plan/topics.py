@@ -22,8 +22,8 @@ from raftkafka.operations.cluster_file.contents import Group, Topic
 from raftkafka.operations.cluster_file.plan.changes import Change, Guard, Plan, Step, details_of, differing
 from raftkafka.operations.cluster_file.plan.workers import is_made_by_workers, set_by_workers, why_letters_go
 from raftkafka.operations.cluster_file.state import State
+from raftkafka.operations.terminal.output import counted
 from raftkafka.settings.topics.retention import BrokerConfigs, why_shorter
-from raftkafka.terminal.output import counted
 
 
 def plan_topics(plan: Plan, wanted: Mapping[str, Topic], state: State, brokers: BrokerConfigs) -> None:

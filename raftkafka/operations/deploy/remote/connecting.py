@@ -11,7 +11,7 @@ from raftkafka.operations.deploy.cluster import Cluster, Node
 from raftkafka.operations.deploy.remote.hosts import Host, connect, on_each
 from raftkafka.operations.deploy.remote.session import HostError, Ssh, UnreachableError
 from raftkafka.operations.deploy.wishes import Draft
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 
 def connect_all(ssh: Ssh, draft: Draft, ends: ExitStack) -> tuple[list[Host], dict[str, Host]]:

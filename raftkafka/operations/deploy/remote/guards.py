@@ -16,7 +16,7 @@ from raftkafka.model.features import LOWEST_SERVED, NO_ROLLING_UPGRADE
 from raftkafka.operations.deploy.cluster import FILE, Cluster
 from raftkafka.operations.deploy.remote.hosts import Host
 from raftkafka.operations.deploy.wishes import Draft
-from raftkafka.terminal.output import joined
+from raftkafka.operations.terminal.output import joined
 
 Brokers = Sequence[Mapping[str, Any]]
 """Those of `rk cluster status --json`. Empty if no node serves."""

@@ -13,7 +13,7 @@ from typing import Any, Final
 from raftkafka.model.frozen import frozen
 from raftkafka.operations.deploy.node_settings import ETC
 from raftkafka.operations.deploy.remote.session import Finished, HostError, Session, Ssh
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 RK: Final = "/opt/raftkafka/bin/rk"
 SKEW_MAX_S: Final = 240

@@ -14,7 +14,7 @@ from raftkafka.operations.deploy.remote.hosts import Host
 from raftkafka.operations.deploy.remote.program import Program
 from raftkafka.operations.deploy.remote.rotation import SECRET
 from raftkafka.operations.deploy.remote.session import HostError
-from raftkafka.terminal.output import show
+from raftkafka.operations.terminal.output import show
 
 _LOGINS: Final = "logins.json"
 _HEAD: Final = ("HOST", "NODE", "PLAN")

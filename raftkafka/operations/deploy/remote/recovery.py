@@ -27,7 +27,7 @@ from raftkafka.operations.deploy.remote.prometheus import Prometheus
 from raftkafka.operations.deploy.remote.rotation import SECRET
 from raftkafka.operations.deploy.remote.session import HostError, Ssh
 from raftkafka.operations.private_files import PRIVATE, PUBLIC, locked, replace_file, save_copy
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 
 def recover(directory: Path, names: Sequence[str], ssh_command: Sequence[str]) -> None:

@@ -14,7 +14,7 @@ from raftkafka.operations.deploy.remote.hosts import Host, on_each
 from raftkafka.operations.deploy.remote.live_cluster import LiveCluster
 from raftkafka.operations.deploy.remote.plan import Work
 from raftkafka.operations.deploy.remote.rotation import Rotation
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 
 class Rollout:

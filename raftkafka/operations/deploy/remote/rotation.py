@@ -15,7 +15,7 @@ from raftkafka.operations.deploy.remote.hosts import Host
 from raftkafka.operations.deploy.remote.live_cluster import LiveCluster
 from raftkafka.operations.deploy.remote.session import HostError
 from raftkafka.operations.deploy.sources import new_cluster_secret
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 SECRET: Final = "cluster.secret"  # noqa: S105 - the name of a file
 _ALSO_ACCEPTED: Final = f"{SECRET}.also-accepted"

@@ -28,8 +28,8 @@ from raftkafka.operations.deploy.remote.prometheus import Prometheus
 from raftkafka.operations.deploy.remote.rollout import Rollout
 from raftkafka.operations.deploy.remote.session import HostError, Ssh
 from raftkafka.operations.deploy.wishes import Wishes, draft_of
+from raftkafka.operations.terminal.output import say
 from raftkafka.settings.values import TracesExporter
-from raftkafka.terminal.output import say
 
 
 @frozen

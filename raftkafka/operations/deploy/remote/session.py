@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.frozen import frozen
-from raftkafka.terminal.output import say
+from raftkafka.operations.terminal.output import say
 
 _OPTIONS: Final = ("-T", "-oConnectTimeout=15", "-oServerAliveInterval=5", "-oServerAliveCountMax=6")
 _PREFIX: Final = b"raftkafka "

@@ -9,7 +9,7 @@ import pytest
 
 from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.model.tiers import NO_CLAIM
-from raftkafka.offline.restoring import _forget_token
+from raftkafka.operations.offline.restoring import _forget_token
 from raftkafka.ports.object_store import StoreError
 from tests.support.stores.memory_store import MemoryStore
 

@@ -13,11 +13,11 @@ import pytest
 from raftkafka.cli.commands import acl
 from raftkafka.cli.main import main
 from raftkafka.console.api.rights import Right, remove_right
-from raftkafka.kafka_scripts import acls as script
-from raftkafka.kafka_scripts.entry import run_tool
 from raftkafka.metadata.idle_acls import why_idle
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.rights import AclOperation, AclResourceType
+from raftkafka.operations.kafka_scripts import acls as script
+from raftkafka.operations.kafka_scripts.entry import run_tool
 from raftkafka.security.acls import Caller, Rights
 from tests.support.example_counts import examples
 
@@ -58,7 +58,7 @@ class Stored:
 @pytest.fixture
 def stored(monkeypatch):
     admin = Stored()
-    for module in ("raftkafka.cli.commands.acl", "raftkafka.kafka_scripts.admin"):
+    for module in ("raftkafka.cli.commands.acl", "raftkafka.operations.kafka_scripts.admin"):
         monkeypatch.setattr(f"{module}.admin_of", lambda *_, **__: nullcontext(admin))
     return admin
 

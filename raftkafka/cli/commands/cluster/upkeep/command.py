@@ -10,8 +10,8 @@ import click
 
 from raftkafka.cli.admin import admin_of, client_of
 from raftkafka.cli.options import bootstrap_option, json_option, node_option, timeout_option
-from raftkafka.terminal.ending import FAILED
-from raftkafka.terminal.output import as_json, line, say
+from raftkafka.operations.terminal.ending import FAILED
+from raftkafka.operations.terminal.output import as_json, line, say
 
 if TYPE_CHECKING:
     from raftkafka.cli.commands.cluster.upkeep.goals import Goal
@@ -100,7 +100,7 @@ def _run(
     from raftkafka.cli.commands.cluster.upkeep.following import follow
     from raftkafka.cli.commands.cluster.upkeep.goals import State
     from raftkafka.cli.commands.cluster.upkeep.report import plan_document, show_plan
-    from raftkafka.terminal.session import run, told_when_slow
+    from raftkafka.operations.terminal.session import run, told_when_slow
 
     if cancel and (dry_run or throttle is not None):
         raise click.UsageError(f"--cancel cannot be combined with {'--dry-run' if dry_run else '--throttle'}")

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final
 from raftkafka.cli.commands.cluster.upkeep.goals import Goal, State
 from raftkafka.cli.commands.cluster.upkeep.report import progress_text
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.terminal.live_line import LiveLine
-from raftkafka.terminal.output import printable, sentence
+from raftkafka.operations.terminal.live_line import LiveLine
+from raftkafka.operations.terminal.output import printable, sentence
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin

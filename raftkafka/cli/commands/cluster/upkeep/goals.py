@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from raftkafka.cli.commands.cluster.upkeep.report import named
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.terminal.output import printable, say
+from raftkafka.operations.terminal.output import printable, say
 
 if TYPE_CHECKING:
     from raftkafka.client.admin.admin import Admin

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from raftkafka.model.disk_room import size_text
-from raftkafka.terminal.output import counted, line, printable, table
+from raftkafka.operations.terminal.output import counted, line, printable, table
 
 if TYPE_CHECKING:
     from raftkafka.model.api.upkeep import AlterUpkeepResponse, BrokerLoad, DescribeUpkeepResponse, LeavingBroker

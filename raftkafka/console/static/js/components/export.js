@@ -10,7 +10,7 @@ import { openDialog } from "./dialog.js";
 import { t } from "../i18n/texts.js";
 
 const BYTE_ORDER_MARK = "\uFEFF"; // without it, Excel does not read UTF-8
-const FORMULA = /^[' ]*[=+\-@\t\r\n]/; // as in text_formats/offsets_file.py
+const FORMULA = /^[' ]*[=+\-@\t\r\n]/; // as in operations/text_formats/offsets_file.py
 
 const isText = (part) => part === null || typeof part.text === "string";
 const base64 = (part) => part.base64 ?? btoa(Array.from(octets(part), (each) => String.fromCharCode(each)).join(""));

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.capture.slices import AtOffset, AtTime
 from raftkafka.cli.commands.capture.arguments import bounds_of, masked_parts, topics_of
 from raftkafka.cli.main import main
+from raftkafka.operations.capture.slices import AtOffset, AtTime
 
 
 @pytest.mark.parametrize(

@@ -14,8 +14,8 @@ import yaml
 from cryptography import x509
 
 from raftkafka.cli.main import main
-from raftkafka.client_properties.files import read_file
-from raftkafka.client_properties.security import options_of
+from raftkafka.operations.client_properties.files import read_file
+from raftkafka.operations.client_properties.security import options_of
 from raftkafka.operations.private_files import locked
 from raftkafka.settings.load import load
 from tests.support.paths import ROOT

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.client_properties.security import options_of
 from raftkafka.operations import profiles
+from raftkafka.operations.client_properties.security import options_of
 from tests.support.rk_in_process import rk_in_process
 
 pytestmark = pytest.mark.long

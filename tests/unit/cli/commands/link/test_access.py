@@ -10,12 +10,21 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from raftkafka.cli.commands.link.access import access_of
 from raftkafka.client.connection.tokens import Issuer
-from raftkafka.client_properties.files import read_file
-from raftkafka.client_properties.security import client_properties
 from raftkafka.model.api.links import SourceAccess, SourceTls, SourceTokens
 from raftkafka.model.errors import ConfigurationError
+from raftkafka.operations.client_properties.files import read_file
+from raftkafka.operations.client_properties.security import client_properties
 from raftkafka.security.stores import read_store
-from tests.unit.client_properties.security_files import JAAS, LOGIN, TLS, TOKENS, TRUSTING, files, inline, issuer
+from tests.unit.operations.client_properties.security_files import (
+    JAAS,
+    LOGIN,
+    TLS,
+    TOKENS,
+    TRUSTING,
+    files,
+    inline,
+    issuer,
+)
 from tests.unit.security.keystores import STORES, fits
 
 __all__ = ["files"]

@@ -7,7 +7,7 @@ import pytest
 from raftkafka.cli.main import main
 from raftkafka.record.header import stamp
 from tests.support.protocol.odd_batches import stored_kinds
-from tests.unit.kafka_scripts.dumping import dump
+from tests.unit.operations.kafka_scripts.dumping import dump
 
 KINDS = stored_kinds(1_700_000_000_000)
 UNDECODABLE = 5

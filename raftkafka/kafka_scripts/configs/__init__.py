@@ -1,5 +1,0 @@
-"""`kafka-configs.sh`. Layer 5."""
-
-from raftkafka.kafka_scripts.configs.command import run
-
-__all__ = ["run"]

@@ -1,5 +1,0 @@
-"""`kafka-console-consumer.sh`. Layer 5."""
-
-from raftkafka.kafka_scripts.console_consumer.command import run
-
-__all__ = ["run"]

@@ -1,5 +1,0 @@
-"""`kafka-console-producer.sh`. Layer 5."""
-
-from raftkafka.kafka_scripts.console_producer.command import run
-
-__all__ = ["run"]

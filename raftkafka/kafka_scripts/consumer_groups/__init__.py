@@ -1,5 +1,0 @@
-"""`kafka-consumer-groups.sh`. Layer 5."""
-
-from raftkafka.kafka_scripts.consumer_groups.command import run
-
-__all__ = ["run"]

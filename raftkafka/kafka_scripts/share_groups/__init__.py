@@ -1,5 +1,0 @@
-"""`kafka-share-groups.sh`. Layer 5."""
-
-from raftkafka.kafka_scripts.share_groups.command import run
-
-__all__ = ["run"]

@@ -1,5 +1,0 @@
-"""`kafka-topics.sh`. Layer 5."""
-
-from raftkafka.kafka_scripts.topics.command import run
-
-__all__ = ["run"]
