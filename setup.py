@@ -26,7 +26,7 @@ from setuptools.command.build_py import build_py
 from setuptools.errors import BaseError, CCompilerError, PlatformError
 
 # Run the file instead of importing it: the package's dependencies are not installed during the build.
-LISTED = runpy.run_path("raftkafka/compiled/sources.py")
+LISTED = runpy.run_path("raftkafka/model/compiled/sources.py")
 RUNTIME, STAMP = LISTED["RUNTIME"], LISTED["STAMP"]
 SUFFIX = sysconfig.get_config_var("EXT_SUFFIX")
 CACHE = Path("build/compiled")
@@ -95,7 +95,7 @@ def translate() -> dict[str, Path]:
     for name, source in sources.items():
         inputs = [] if name == RUNTIME else [source, *declarations(source.with_suffix(".pxd"))]
         path = CACHE / "c" / source.with_suffix(".c")
-        outputs[name] = Output(path, inputs, (Cython.__version__, DIRECTIVES))
+        outputs[name] = Output(path, inputs, (Cython.__version__, RUNTIME, DIRECTIVES))
     outdated = [name for name, output in outputs.items() if not output.is_current()]
     for name in outdated:
         outputs[name].discard()

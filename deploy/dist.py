@@ -53,7 +53,7 @@ FROM_DEPLOY: Final = (
     "sysusers.conf",
     "tmpfiles.conf",
 )
-GENERATED: Final = "raftkafka/compiled/generated.zip"
+GENERATED: Final = "raftkafka/model/compiled/generated.zip"
 _WITHOUT_BUILT: Final = shutil.ignore_patterns("__pycache__", "*.so", "*.py[cod]", Path(GENERATED).name)
 EPOCH: Final = 1577836800
 """The timestamp of all files: the start of 2020, which every zip tool accepts."""

@@ -7,8 +7,8 @@ import sys
 from pathlib import Path
 
 import raftkafka
-from raftkafka.compiled.loader import obstacle
 from raftkafka.console.static_files import StaticFiles
+from raftkafka.model.compiled.loader import obstacle
 from raftkafka.testing import BlockingCluster
 
 

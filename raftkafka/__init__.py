@@ -4,7 +4,7 @@ from raftkafka import _process_one
 
 _process_one.protect()
 
-from raftkafka.compiled import loader  # noqa: E402 - a signal must not wait for any import
+from raftkafka.model.compiled import loader  # noqa: E402 - a signal must not wait for any import
 
 loader.choose()
 

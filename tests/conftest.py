@@ -31,7 +31,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_report_header() -> str:
-    from raftkafka.compiled import loader, status
+    from raftkafka.model.compiled import loader, status
 
     return f"raftkafka runs {status.summary(loader.obstacle())}"
 

@@ -33,7 +33,7 @@ $(VENV)/.installed-runtime: requirements.lock | $(BIN)/pip
 	@touch $@
 
 # setup.py compiles only what has changed. The lock has Cython's version.
-BUILD_INPUTS := pyproject.toml requirements.lock setup.py raftkafka/__init__.py raftkafka/compiled/sources.py
+BUILD_INPUTS := pyproject.toml requirements.lock setup.py raftkafka/__init__.py raftkafka/model/compiled/sources.py
 $(VENV)/.installed: $(BUILD_INPUTS) $(COMPILED) | $(VENV)/.installed-runtime
 	@echo "building raftkafka"
 	@$(PIP_INSTALL) --no-build-isolation --editable .

@@ -14,10 +14,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import raftkafka
-from raftkafka.compiled import loader, sources
+from raftkafka.model.compiled import loader, sources
 
 ROOT = Path(raftkafka.__file__).parents[1]
-VERIFY = "import sys; sys.path.insert(0, sys.argv[1]); from raftkafka.compiled.loader import defect; sys.exit(defect())"
+VERIFY = "import sys; sys.path.insert(0, sys.argv[1]); from raftkafka.model.compiled.loader import defect; sys.exit(defect())"
 
 
 def main() -> int:

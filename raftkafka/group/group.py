@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from functools import partial
 
-from raftkafka.group import consumer_protocol
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.effects import GroupLimits, GroupState, Now
@@ -17,6 +16,7 @@ from raftkafka.group.live_topics import WITHOUT_METADATA, LiveTopics
 from raftkafka.group.offsets import NO_TOPICS, CommittedOffsets, TopicPartitionTuple
 from raftkafka.group.records import COPIED_EPOCH, CommittedOffset, GroupLogRecord, GroupRecord, OffsetRecord
 from raftkafka.group.share.membership import ShareMembership
+from raftkafka.model import consumer_protocol
 from raftkafka.model.api import committed_offsets as api
 from raftkafka.model.api.groups import DescribedGroup, DescribedMember, ListedGroup
 from raftkafka.model.errors import ErrorCode

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from contextlib import suppress
 
-from raftkafka.group.consumer_protocol import decode_subscription
+from raftkafka.model.consumer_protocol import decode_subscription
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.slices import sliced
 

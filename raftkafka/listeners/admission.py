@@ -11,9 +11,9 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import Final, Protocol
 
+from raftkafka.adapters.sockets.budget import SocketBudget
 from raftkafka.listeners.address_overrides import AddressOverrides
 from raftkafka.settings.address_limits import AddressLimit
-from raftkafka.sockets.budget import SocketBudget
 
 CANDIDATES_MAX: Final = 64
 """Of those that have not begun their proof, and again of those that have."""

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from raftkafka.adapters.sockets.budget import SocketBudget
 from raftkafka.listeners.admission import Census
 from raftkafka.listeners.clients.read_budget import ReadBudget
 from raftkafka.listeners.held_bytes import HELD_MAX_BYTES, HeldBytes
 from raftkafka.listeners.receive_buffers import BUFFER_BYTES, BufferPool
-from raftkafka.sockets.budget import SocketBudget
 
 
 class ConnectionBudgets:

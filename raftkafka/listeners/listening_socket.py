@@ -12,6 +12,9 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
+from raftkafka.adapters.sockets.handshakes import TOO_FAST, Handshakes
+from raftkafka.adapters.sockets.server import Server, listen
+from raftkafka.adapters.sockets.transport import SocketTransport
 from raftkafka.broker.access.audit import Refusals
 from raftkafka.broker.access.audit import visitor as context_of
 from raftkafka.listeners.admission import Admission, Closable
@@ -20,9 +23,6 @@ from raftkafka.model.errors import StartupError
 from raftkafka.model.limited_log import LimitedLog
 from raftkafka.ports.tls import Tls
 from raftkafka.settings.values import Listener
-from raftkafka.sockets.handshakes import TOO_FAST, Handshakes
-from raftkafka.sockets.server import Server, listen
-from raftkafka.sockets.transport import SocketTransport
 
 STOP_TIMEOUT_S: Final = 1.0
 

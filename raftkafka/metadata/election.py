@@ -2,7 +2,7 @@
 
 Layer 1, pure. The eligible leader replicas (ELR, KIP-966) are outside the ISR but still have every committed record:
 they left the ISR when it fell below `min.insync.replicas`, and since then nothing is committed (a leader's high
-watermark does not advance while there is an ELR, see `replica.leader`). Invariants: I4, every member of ISR and ELR has
+watermark does not advance while there is an ELR, see `storage.replica.leader`). Invariants: I4, every member of ISR and ELR has
 all committed records, so a clean election loses nothing (I1). A replica outside both is elected only if
 `unclean.leader.election.enable` allows it. Every change of the leader bumps leader epoch and partition epoch, every
 other change the partition epoch only.

@@ -23,7 +23,7 @@ from raftkafka.model.table import Table
 try:
     import cython  # type: ignore[import-untyped]
 except ModuleNotFoundError:
-    from raftkafka.compiled import cython
+    from raftkafka.model.compiled import cython
 
 # Codecs pass bare numbers, because a call of a NewType costs more than the rest of a row.
 # mypy: disable-error-code="assignment"

@@ -19,7 +19,7 @@ from typing import Final, Self
 
 from raftkafka.adapters.disk import os_disk
 from raftkafka.broker.logs import journal_writer
-from raftkafka.compiled import system
+from raftkafka.model.compiled import system
 
 _log = logging.getLogger("raftkafka.disk")
 

@@ -22,9 +22,9 @@ from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.problems import OF_NODE, ProblemKey, Problems, Symptom
 from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
-from raftkafka.compiled.loader import obstacle
-from raftkafka.compiled.status import summary
 from raftkafka.metadata.image import Image
+from raftkafka.model.compiled.loader import obstacle
+from raftkafka.model.compiled.status import summary
 from raftkafka.model.errors import InvariantViolationError, RaftKafkaError, StorageError
 from raftkafka.model.features import SUPPORTED, FeatureRange
 from raftkafka.model.ids import BrokerEpoch

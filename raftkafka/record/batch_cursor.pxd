@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport big_endian, checksum
+from raftkafka.model.compiled cimport big_endian, checksum
 from raftkafka.record.outline cimport Outline
 
 cdef int64_t _HEADER_BYTES, _LENGTH_OVERHEAD, _CRC_START, _MAGIC, _TRANSACTIONAL, _INT64_MAX, _BATCH_BYTES_MAX

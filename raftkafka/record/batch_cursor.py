@@ -6,7 +6,7 @@ changes the buffer while it is in use.
 
 from typing import Final
 
-from raftkafka.compiled import big_endian, checksum
+from raftkafka.model.compiled import big_endian, checksum
 from raftkafka.record import header
 from raftkafka.record.outline import Outline
 

@@ -1,6 +1,6 @@
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport big_endian
+from raftkafka.model.compiled cimport big_endian
 from raftkafka.record.batch_cursor cimport BatchCursor
 
 cdef int64_t _LENGTH_OVERHEAD, _MAGIC, _TRANSACTIONAL, _COMPRESSION_MASK, _LENGTH_AT, _MAGIC_AT, _FLAGS_AT, _LENGTH_MIN

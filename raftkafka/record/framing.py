@@ -6,7 +6,7 @@ buffer from `start` to `end`, and may hold anything.
 
 from typing import Final
 
-from raftkafka.compiled import big_endian
+from raftkafka.model.compiled import big_endian
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import pause
 from raftkafka.record import header

@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport system
+from raftkafka.model.compiled cimport system
 from raftkafka.record.outline cimport Outline
 
 cdef int64_t _RETIMED_BYTES_MAX

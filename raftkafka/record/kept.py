@@ -6,7 +6,7 @@ horizon (KIP-534).
 
 from typing import Final
 
-from raftkafka.compiled import system
+from raftkafka.model.compiled import system
 from raftkafka.record.compression import lazy_buffer
 from raftkafka.record.outline import Outline
 

@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport memory, system
+from raftkafka.model.compiled cimport memory, system
 from raftkafka.record.outline cimport Outline
 
 cdef int64_t _ENTRY_BYTES, _SIZE_AT, _HEAD_BYTES, _HASH_BITS, _HASH_MASK, _AHEAD_KEYS

@@ -10,14 +10,14 @@ import mmap
 from collections.abc import Callable
 from typing import Final
 
-from raftkafka.compiled import memory, system
+from raftkafka.model.compiled import memory, system
 from raftkafka.record.compression import lazy_buffer
 from raftkafka.record.outline import Outline
 
 try:
     import cython  # type: ignore[import-untyped]
 except ModuleNotFoundError:
-    from raftkafka.compiled import cython
+    from raftkafka.model.compiled import cython
 
 _LIMIT_BYTES_MAX: Final = 0x7FFF_FFFF
 _ENTRY_BYTES: Final = 48

@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
-cimport raftkafka.compiled.objects as objects
+cimport raftkafka.model.compiled.objects as objects
 
 cdef int64_t _RECORD_OVERHEAD_MAX, _HEADER_OVERHEAD_MAX, _CHARACTER_BYTES_MAX, _TIME_MAX
 cdef uint8_t _NULL

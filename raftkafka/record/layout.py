@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from raftkafka.compiled import objects
+from raftkafka.model.compiled import objects
 from raftkafka.record.header import HEADER_BYTES
 
 Headers = Sequence[tuple[str, bytes | None]]

@@ -16,7 +16,7 @@ from raftkafka.record.batch_cursor import BatchCursor
 try:
     import cython  # type: ignore[import-untyped]
 except ModuleNotFoundError:
-    from raftkafka.compiled import cython
+    from raftkafka.model.compiled import cython
 
 _NONE: Final = ErrorCode.NONE
 _NO_OFFSET: Final = NO_OFFSET

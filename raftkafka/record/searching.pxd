@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport memory
+from raftkafka.model.compiled cimport memory
 from raftkafka.record.outline cimport Outline
 
 cdef int64_t _TIMES_UNLOCKED_BYTES, _HEADERS_UNLOCKED_BYTES, _ZERO

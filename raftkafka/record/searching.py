@@ -5,14 +5,14 @@ Pure. Compiled, a search of a large section releases the GIL, so that it can run
 
 from typing import Final
 
-from raftkafka.compiled import memory
+from raftkafka.model.compiled import memory
 from raftkafka.record.header import BatchHeader, Buffer
 from raftkafka.record.outline import Outline
 
 try:
     import cython  # type: ignore[import-untyped]
 except ModuleNotFoundError:
-    from raftkafka.compiled import cython
+    from raftkafka.model.compiled import cython
 
 # For a smaller section, the wait to get the GIL back would cost more than the search.
 _TIMES_UNLOCKED_BYTES: Final = 2 << 20

@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport memory
+from raftkafka.model.compiled cimport memory
 from raftkafka.record.kept cimport KeptRecords
 from raftkafka.record.key_map cimport KeyMap, Keys
 from raftkafka.record.outline cimport Outline

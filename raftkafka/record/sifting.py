@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from raftkafka.compiled import memory
+from raftkafka.model.compiled import memory
 from raftkafka.model.slices import PAUSE
 from raftkafka.record.header import DELETE_HORIZON, BatchHeader, Buffer
 from raftkafka.record.kept import KeptRecords
@@ -19,7 +19,7 @@ from raftkafka.record.outline import Outline
 try:
     import cython  # type: ignore[import-untyped]
 except ModuleNotFoundError:
-    from raftkafka.compiled import cython
+    from raftkafka.model.compiled import cython
 
 TIME_MAX_MS: Final = (1 << 62) - 1
 """A batch with a timestamp further from 1970 is kept unchanged, because deltas from a delete horizon could exceed 64

@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t, uint64_t
 
-cimport raftkafka.compiled.objects as objects
+cimport raftkafka.model.compiled.objects as objects
 
 cdef int64_t _RECORD_BYTES_MIN, _NO_DELTA, _VARINT_BYTES_MAX, _VARLONG_BYTES_MAX
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import Any, Final, TypeVar
 
-from raftkafka.compiled import objects
+from raftkafka.model.compiled import objects
 from raftkafka.model.errors import CorruptionError
 from raftkafka.record.header import LOG_APPEND_TIME, BatchHeader
 from raftkafka.record.varint import VARINT_BYTES_MAX, VARLONG_BYTES_MAX, decode_varint

@@ -14,7 +14,7 @@ from typing import Final
 from raftkafka.model.errors import CorruptionError, DiskFullError, FileError
 from raftkafka.model.ids import LeaderEpoch, Offset
 from raftkafka.ports.disk import Disk, File
-from raftkafka.replica.epochs import EpochEntry, EpochHistory
+from raftkafka.storage.replica.epochs import EpochEntry, EpochHistory
 
 EPOCHS_FILE: Final = "leader-epoch-checkpoint"
 NEXT_SUFFIX: Final = ".next"

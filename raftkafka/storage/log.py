@@ -15,9 +15,6 @@ from crc32c import crc32c
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import Offset, TimestampMs, TopicIdPartition
 from raftkafka.ports.disk import Disk, File
-from raftkafka.replica.aborted import AbortedTransactions
-from raftkafka.replica.epochs import EpochHistory
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.append.appended import Appended
 from raftkafka.storage.append.appender import Appender, MalformedMarkerError
 from raftkafka.storage.append.truncation import LogTruncation
@@ -38,6 +35,9 @@ from raftkafka.storage.read.log_reads import LogChangedError, LogReads
 from raftkafka.storage.read.planned_read import ReadResult
 from raftkafka.storage.read.reader import LogReader
 from raftkafka.storage.recovery.recover import SPARSE_FILE, Recovered, recover
+from raftkafka.storage.replica.aborted import AbortedTransactions
+from raftkafka.storage.replica.epochs import EpochHistory
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.saved_log import SavedLog
 from raftkafka.storage.segment.open_segments import OpenSegments
 from raftkafka.storage.segment.segment import Segment

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from raftkafka.broker.requests.services import Services
-from raftkafka.group.consumer_protocol import decode_assignment
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetFetchResponse
 from raftkafka.model.api.consumer_groups import (
@@ -27,6 +26,7 @@ from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch, ShareF
 from raftkafka.model.api.share_groups import ShareGroupDescribe, ShareGroupHeartbeat, ShareGroupHeartbeatResponse
 from raftkafka.model.api.topics import CreateTopics, DeleteTopicsResponse
 from raftkafka.model.api.transactions import EndTxn, TxnOffsetCommit
+from raftkafka.model.consumer_protocol import decode_assignment
 from raftkafka.model.context import ANONYMOUS, RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.testing.faults.injection import topic_of

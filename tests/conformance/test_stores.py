@@ -14,14 +14,14 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
+from raftkafka.adapters.sockets.handshakes import Handshakes
+from raftkafka.adapters.sockets.server import listen
 from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.client.connection.stores import anchors_of, keys_of
 from raftkafka.client.connection.tls import client_context, in_use
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.settings import cipher_suites
 from raftkafka.settings.tls import KEYS, ClientAuth, TlsSettings, tls_of
-from raftkafka.sockets.handshakes import Handshakes
-from raftkafka.sockets.server import listen
 from tests.conformance.java_judge import Thrown, needs_java, verdicts
 from tests.support.apache_kafka import JAVA
 from tests.support.security.certificates import certify

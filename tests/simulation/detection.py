@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import Any, NamedTuple
 
-from raftkafka.compiled.loader import obstacle
+from raftkafka.model.compiled.loader import obstacle
 from tests.simulation.run import Scenario
 from tests.simulation.task_failures import CONTAINED
 from tests.simulation.uncompiled import needs_sources, on_sources

@@ -28,19 +28,19 @@ from raftkafka.broker.replication.fetcher import LeaderFetcher
 from raftkafka.broker.replication.followed import Followed
 from raftkafka.client.producer.batch import Failed, PartitionQueue
 from raftkafka.client.producer.sender import Sender
-from raftkafka.compiled import checksum
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.metadata import apply, election
+from raftkafka.model.compiled import checksum
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_NODE
-from raftkafka.replica import append_rules, follower
-from raftkafka.replica.leader import LeaderState
-from raftkafka.replica.producers import ProducerTable
-from raftkafka.replica.sequences import Sequences
-from raftkafka.replica.waiters import FetchWaiters
 from raftkafka.storage import batches
 from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.recovery import scan
+from raftkafka.storage.replica import append_rules, follower
+from raftkafka.storage.replica.leader import LeaderState
+from raftkafka.storage.replica.producers import ProducerTable
+from raftkafka.storage.replica.sequences import Sequences
+from raftkafka.storage.replica.waiters import FetchWaiters
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.ordinary import GROUP_EVERY, SCENARIO
 from tests.support.simulated.disk import ProcessDisk

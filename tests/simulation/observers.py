@@ -22,10 +22,10 @@ from raftkafka.model.errors import ApiError, CorruptionError
 from raftkafka.model.ids import NodeId, TopicIdPartition
 from raftkafka.record.header import crc_ok, iter_headers
 from raftkafka.record.iterate import decode_records
-from raftkafka.replica.leader import LeaderState
-from raftkafka.replica.uncommitted import Uncommitted
 from raftkafka.settings.values import INT64_MAX
 from raftkafka.storage.log import Log
+from raftkafka.storage.replica.leader import LeaderState
+from raftkafka.storage.replica.uncommitted import Uncommitted
 from tests.simulation.history import (
     Applied,
     Counted,

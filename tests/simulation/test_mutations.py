@@ -9,7 +9,7 @@ from unittest.mock import patch
 
 import pytest
 
-from raftkafka.compiled.loader import obstacle
+from raftkafka.model.compiled.loader import obstacle
 from tests.simulation import detection, mutation_table, scenarios
 from tests.simulation.detection import Hunt, Hunts, apply_all_bugs
 from tests.simulation.mutations import HUNTS
@@ -49,7 +49,7 @@ def test_every_bug_still_fits_the_code() -> None:
         ("raftkafka.record.outline.Outline", True),
         ("raftkafka.record.outline.Outline.advance", True),
         ("raftkafka.record.outline._TIME_MAX", True),
-        ("raftkafka.compiled.checksum.crc32c", True),
+        ("raftkafka.model.compiled.checksum.crc32c", True),
         ("raftkafka.metadata.apply.apply", False),
     ],
 )

@@ -16,11 +16,11 @@ from contextlib import AbstractContextManager
 from importlib import import_module
 from typing import Any
 
-from raftkafka.compiled.loader import obstacle
-from raftkafka.compiled.sources import SOURCES
+from raftkafka.model.compiled.loader import obstacle
+from raftkafka.model.compiled.sources import SOURCES
 from tests.support.paths import ROOT
 
-_WRAPPERS = [f"raftkafka.compiled.{path.stem}" for path in ROOT.glob("raftkafka/compiled/*.pxd")]
+_WRAPPERS = [f"raftkafka.model.compiled.{path.stem}" for path in ROOT.glob("raftkafka/model/compiled/*.pxd")]
 """Compiled code has its own version of these modules."""
 
 

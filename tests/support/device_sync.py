@@ -11,7 +11,7 @@ from raftkafka.adapters.disk import device_sync
 
 @cache
 def uncompiled_device_sync():
-    """A copy of the module that runs its source, and so calls the functions of `raftkafka.compiled.system`."""
+    """A copy of the module that runs its source, and so calls the functions of `raftkafka.model.compiled.system`."""
     spec = spec_from_file_location(device_sync.__name__, Path(device_sync.__file__).with_name("device_sync.py"))
     module = module_from_spec(spec)
     spec.loader.exec_module(module)

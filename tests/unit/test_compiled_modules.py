@@ -13,8 +13,8 @@ import pytest
 
 import raftkafka
 from raftkafka.cli.commands.cluster.compiled_code import compiled_code_document, show_compiled_code
-from raftkafka.compiled import loader, sources
 from raftkafka.model.api.compiled_code import CompiledCode, MissingModules
+from raftkafka.model.compiled import loader, sources
 
 PACKAGE = Path(raftkafka.__file__).parent
 CAN_COMPILE = shutil.which("cc") is not None and Path(sysconfig.get_path("include"), "Python.h").exists()
@@ -28,7 +28,7 @@ UNSUITABLE = {
 
 
 def test_the_list_names_exactly_the_modules_with_a_pxd_file():
-    declared = [path for path in PACKAGE.rglob("*.pxd") if path.parent != PACKAGE / "compiled"]
+    declared = [path for path in PACKAGE.rglob("*.pxd") if path.parent != PACKAGE / "model/compiled"]
     names = [".".join(path.relative_to(PACKAGE.parent).with_suffix("").parts) for path in declared]
     assert sorted(sources.SOURCES) == sorted(names)
 

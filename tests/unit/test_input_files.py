@@ -27,7 +27,7 @@ UNBOUNDED = {
     "adapters/system/place.py",
     "operations/capture/loading.py",
     "cli/commands/demo/run.py",
-    "compiled/sources.py",
+    "model/compiled/sources.py",
     "console/runbooks.py",
     "console/static_files.py",
     "operations/kafka_scripts/server_stop.py",

@@ -23,14 +23,14 @@ _BUILD = (
     ".python-version "
     "tests/support tests/conftest.py tests/integration/conftest.py"
 )
-_NODE_START = "node settings compiled listeners/http"
+_NODE_START = "node settings model/compiled listeners/http"
 _DEPLOYMENT = f"{_NODE_START} operations cli _process_one.py _cgroups.py _cores.py"
 _FORMATS = "storage record metadata node model/features.py model/encoding adapters/raft"
 _STORES = "adapters/stores broker/object_store"
 _COORDINATORS = "group transaction broker/groups broker/transactions broker/coordinators"
 _AROUND_COMPILED = below(
     "tests/unit",
-    "test_compiled_modules.py record replica storage listeners adapters broker/partitions broker/fetch client/producer",
+    "test_compiled_modules.py record storage listeners adapters broker/partitions broker/fetch client/producer",
 )
 """The tests of the compiled modules and their callers."""
 _COMPILED = " ".join(str(path.relative_to(ROOT).with_suffix(".p*")) for path in sorted(ROOT.glob("raftkafka/**/*.pxd")))
@@ -68,7 +68,7 @@ PARTS = with_pytest(
         _feature(
             "client",
             "client testing",
-            "client operations/client_properties sockets testing wire/native",
+            "client operations/client_properties adapters/sockets testing wire/native",
             "docs/*/testing.md",
         ),
         _feature(
@@ -86,7 +86,7 @@ PARTS = with_pytest(
         _feature(
             "links",
             "links",
-            "broker/links cli/commands/link operations/capture client/source operations/rollback",
+            "broker/links cli/commands/link operations/capture adapters/source operations/rollback",
         ),
         _feature(
             "shares",
@@ -103,14 +103,14 @@ PARTS = with_pytest(
         _feature(
             "connections",
             "connections quotas",
-            "listeners sockets wire broker/requests broker/responses broker/handlers/quotas.py broker/controller/mutation_quota.py",
+            "listeners adapters/sockets wire broker/requests broker/responses broker/handlers/quotas.py broker/controller/mutation_quota.py",
         ),
         _feature(
             "security",
             "security",
             "security adapters/tls adapters/oauth.py broker/access broker/authorization listeners client/http_*.py "
             "broker/handlers/acls.py broker/handlers/users.py broker/handlers/delegation_tokens.py "
-            "metadata/decide/acls.py metadata/decide/users.py client/connection settings/security* sockets",
+            "metadata/decide/acls.py metadata/decide/users.py client/connection settings/security* adapters/sockets",
         ),
         _feature("lifecycle", "lifecycle deploying settings", f"{_DEPLOYMENT} broker/configs", "deploy"),
         _feature("http", "http_api metrics", "console listeners/http adapters/metrics adapters/tracing", "ops"),
@@ -237,7 +237,7 @@ PARTS = with_pytest(
                 "python -m tests.fuzz.compiled --inputs 5000",
                 "python -m tests.fuzz.zookeeper --frames 20000",
             ),
-            inputs=_inputs("compiled record wire model listeners", _COMPILED),
+            inputs=_inputs("model/compiled record wire model listeners", _COMPILED),
         ),
     ],
     "--level long --durations 10 -p tools.checks.early_reports",

@@ -10,7 +10,7 @@ from pathlib import Path
 AREAS = {
     "authorization": "broker/authorization security/acls.py metadata/rights.py broker/schemas/callers.py "
     "broker/zookeeper/guard.py broker/handlers/envelope.py broker/requests/nodes_only.py",
-    "replica": "replica metadata/election.py broker/replication/answers.py broker/replication/isr.py "
+    "replica": "storage/replica metadata/election.py broker/replication/answers.py broker/replication/isr.py "
     "broker/replication/truncations.py broker/replication/progress.py",
     "partition": "broker/partitions/partition.py broker/partitions/roles.py broker/partitions/fitness.py "
     "broker/partitions/head_rules.py broker/produce/commits.py "

@@ -11,7 +11,6 @@ from benchmarks.stalls.row import all_but_one, ask, in_protocols
 from benchmarks.stalls.rows.records import values
 from benchmarks.stalls.rows.topics import WIDE, by_topic, within_limit
 from benchmarks.stalls.scene import PATIENCE_MS, Scene
-from raftkafka.group.consumer_protocol import Assignment, encode_assignment
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
     OffsetDelete,
@@ -31,6 +30,7 @@ from raftkafka.model.api.group_members import (
 )
 from raftkafka.model.api.groups import DeleteGroups, DescribeGroups, FindCoordinator, ListGroups
 from raftkafka.model.api.member_software import DescribeMemberSoftware
+from raftkafka.model.consumer_protocol import Assignment, encode_assignment
 from raftkafka.model.encoding.kafka_types import Writer
 
 

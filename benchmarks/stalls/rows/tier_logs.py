@@ -25,7 +25,7 @@ from raftkafka.model.api.offsets import EARLIEST, EARLIEST_LOCAL, LATEST, LATEST
 from raftkafka.model.api.tiers import AlterTiers
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.tiers import Head, HeadChange
-from raftkafka.replica.epochs import EpochHistory
+from raftkafka.storage.replica.epochs import EpochHistory
 from raftkafka.storage.tier import formats, names
 
 TIMES: Final = 10

@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport system
+from raftkafka.model.compiled cimport system
 
 cdef const unsigned char[::1] _IS_UNSUPPORTED, _IS_FAILED_WRITE
 cdef int _COUNT, _CALL, _ERROR, _FAILED_AT, _FILES, _REMOVED

@@ -10,12 +10,12 @@ from array import array
 from collections.abc import Sequence
 from typing import Final
 
-from raftkafka.compiled import system
+from raftkafka.model.compiled import system
 
 try:
     import cython  # type: ignore[import-untyped]
 except ModuleNotFoundError:
-    from raftkafka.compiled import cython
+    from raftkafka.model.compiled import cython
 
 # A C function cannot look into a set without the GIL, so these are tables of flags by errno.
 _IS_UNSUPPORTED: Final = bytes(

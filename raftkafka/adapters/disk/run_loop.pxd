@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport system
+from raftkafka.model.compiled cimport system
 from raftkafka.storage.read.runs cimport RunCheck
 
 cdef int64_t _PIECE_BYTES, _CHAIN_MAX, _HEADER_BYTES, _NOT_CACHED

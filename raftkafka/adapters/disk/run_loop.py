@@ -7,7 +7,7 @@ import errno
 from collections.abc import Sequence
 from typing import Final
 
-from raftkafka.compiled import system
+from raftkafka.model.compiled import system
 from raftkafka.ports.disk import Run
 from raftkafka.record import header
 from raftkafka.storage.read.runs import RunCheck
@@ -15,7 +15,7 @@ from raftkafka.storage.read.runs import RunCheck
 try:
     import cython  # type: ignore[import-untyped]
 except ModuleNotFoundError:
-    from raftkafka.compiled import cython
+    from raftkafka.model.compiled import cython
 
 _PIECE_BYTES: Final = 256 << 10
 """A piece is still in the processor's cache when its checksum is computed."""

@@ -17,8 +17,8 @@ from raftkafka.adapters.metrics import table
 from raftkafka.adapters.metrics.exposition import family, histograms, states, value
 from raftkafka.adapters.metrics.histogram import Histogram
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.compiled.loader import obstacle
-from raftkafka.compiled.status import MODULES
+from raftkafka.model.compiled.loader import obstacle
+from raftkafka.model.compiled.status import MODULES
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced
 from raftkafka.model.zookeeper.errors import ZkErrorCode

@@ -64,9 +64,9 @@ class KafkaSources:
         return await asyncio.get_running_loop().run_in_executor(None, self._open, bootstrap_servers, sealed_access)
 
     def _open(self, bootstrap_servers: str, sealed_access: bytes) -> Source:
+        from raftkafka.adapters.source.cluster import OtherCluster
+        from raftkafka.adapters.source.connection import Options
         from raftkafka.client.connection.address import parse_bootstrap
-        from raftkafka.client.source.cluster import OtherCluster
-        from raftkafka.client.source.connection import Options
 
         try:
             access = self._unsealed(sealed_access)

@@ -25,6 +25,8 @@ from raftkafka.adapters.raft.allowances import Allowances
 from raftkafka.adapters.raft.complaints import Complaints
 from raftkafka.adapters.raft.link import Link
 from raftkafka.adapters.raft.messages import Answer, AppendEntries, Message, decode, encode
+from raftkafka.adapters.sockets.handshakes import Handshakes
+from raftkafka.adapters.sockets.server import Server, listen
 from raftkafka.broker.access.audit import Refusals, visitor
 from raftkafka.broker.jobs import background, runner
 from raftkafka.broker.jobs.task_kinds import TaskKind
@@ -36,8 +38,6 @@ from raftkafka.model.ids import NodeId
 from raftkafka.ports.consensus import RaftVoter
 from raftkafka.ports.tls import Tls
 from raftkafka.settings.values import Listener
-from raftkafka.sockets.handshakes import Handshakes
-from raftkafka.sockets.server import Server, listen
 from raftkafka.wire.node_auth import (
     NONCE_BYTES,
     NodeAuthClient,

@@ -19,12 +19,12 @@ from contextlib import suppress
 from typing import Final, NoReturn
 from weakref import WeakValueDictionary, finalize
 
+from raftkafka.adapters.sockets.poller import EpollPoller
 from raftkafka.adapters.workers.threads import Workers, threads_for_cores
 from raftkafka.model.errors import StorageError
 from raftkafka.model.file_region import TRUSTED_S, FileRegion
 from raftkafka.ports.disk import RunRead
 from raftkafka.ports.sender import FramePart, Progress, Sender
-from raftkafka.sockets.poller import EpollPoller
 
 STEP_BYTES: Final = 4 << 20
 """After sending this much, a connection lets others have the thread."""

@@ -22,9 +22,9 @@ from raftkafka.model.ids import (
     ProducerId,
     TopicIdPartition,
 )
-from raftkafka.replica import append_rules
-from raftkafka.replica.disk_errors import disk_refusal
 from raftkafka.storage.read.planned_read import ReadResult
+from raftkafka.storage.replica import append_rules
+from raftkafka.storage.replica.disk_errors import disk_refusal
 
 SelectsReplica = Callable[[Partition, FetchRow, str], NodeId]
 """Where a consumer in that rack should read this partition; NO_NODE: from the leader."""

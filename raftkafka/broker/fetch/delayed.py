@@ -11,7 +11,7 @@ from typing import Any, Final
 from raftkafka.broker.fetch.deferred import DeferredReads
 from raftkafka.broker.fetch.lane import Lane
 from raftkafka.broker.fetch.request import FetchRequest
-from raftkafka.replica.waiters import WAIT_MAX_S
+from raftkafka.storage.replica.waiters import WAIT_MAX_S
 
 REREAD_FREE_BYTES: Final = 1 << 20
 REREAD_BYTES_PER_S: Final = 50 << 20

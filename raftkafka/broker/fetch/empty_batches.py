@@ -19,10 +19,10 @@ from raftkafka.model.ids import NO_EPOCH, Offset
 from raftkafka.model.slices import sliced
 from raftkafka.record.header import CONTROL, HEADER_BYTES, Buffer, read_header
 from raftkafka.record.rewrite import placeholder
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import walk
 from raftkafka.storage.read.log_reads import LogReads
 from raftkafka.storage.read.planned_read import PlannedRead, ReadResult
+from raftkafka.storage.replica.producers import ProducerTable
 
 SCAN_BYTES: Final = 16 << 10
 """The search for the next record examines this much between two switches to a thread."""

@@ -22,10 +22,10 @@ from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.fetch_session import FINAL_EPOCH, NO_SESSION
 from raftkafka.model.fetch_table import FetchTable
 from raftkafka.model.ids import NodeId
 from raftkafka.model.slices import sliced
-from raftkafka.replica.fetch_session import FINAL_EPOCH, NO_SESSION
 from raftkafka.storage.append.appender import Appender
 
 RELEASE_AFTER_S: Final = 5.0

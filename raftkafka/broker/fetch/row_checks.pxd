@@ -2,7 +2,7 @@ cimport cython
 from libc.stdint cimport int64_t
 
 from raftkafka.model.fetch_table cimport FetchRow, FetchTable
-from raftkafka.replica cimport append_rules
+from raftkafka.storage.replica cimport append_rules
 from raftkafka.storage.append.appender cimport Appender
 
 cdef object _NONE

@@ -11,8 +11,8 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.fetch_table import FetchRow, FetchTable
 from raftkafka.model.ids import TopicIdPartition
-from raftkafka.replica import append_rules
 from raftkafka.storage.append.appender import Appender
+from raftkafka.storage.replica import append_rules
 
 _NONE: Final = ErrorCode.NONE
 _READ_COMMITTED: Final = READ_COMMITTED

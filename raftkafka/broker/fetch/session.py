@@ -17,6 +17,7 @@ from typing import Final
 from raftkafka.broker.fetch.watch import Watch
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.metadata.image import Image
+from raftkafka.model.fetch_session import INITIAL_EPOCH, NO_SESSION, next_epoch
 from raftkafka.model.fetch_table import FetchRow
 from raftkafka.model.frozen import mutable
 from raftkafka.model.ids import (
@@ -32,8 +33,7 @@ from raftkafka.model.ids import (
 )
 from raftkafka.model.slices import pause, sliced, sliced_sparsely
 from raftkafka.model.topics import absent_id, absent_name
-from raftkafka.replica.fetch_session import INITIAL_EPOCH, NO_SESSION, next_epoch
-from raftkafka.replica.rounds import Rounds
+from raftkafka.storage.replica.rounds import Rounds
 
 CLEARED_AT_ONCE: Final = 500
 

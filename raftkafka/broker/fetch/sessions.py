@@ -13,10 +13,10 @@ from raftkafka.broker.fetch.session import FetchSession, Topics
 from raftkafka.metadata.image import Image
 from raftkafka.model.context import ANONYMOUS
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.fetch_session import FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION, next_epoch
 from raftkafka.model.fetch_table import FetchTable
 from raftkafka.model.ids import NO_NODE, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced, sliced_rows
-from raftkafka.replica.fetch_session import FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION, next_epoch
 
 EVICTION_S: Final = 120.0
 """Kafka's `min.incremental.fetch.session.eviction.ms`: how long a session is protected from eviction."""

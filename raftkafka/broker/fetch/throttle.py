@@ -13,7 +13,7 @@ from raftkafka.broker.configs.live_settings import LiveSettings
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.ids import NodeId
-from raftkafka.replica.throttle import UNLIMITED, Throttle, is_listed
+from raftkafka.storage.replica.throttle import UNLIMITED, Throttle, is_listed
 
 
 class ReplicaThrottle:

@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.replica.waiters cimport FetchWaiters
+from raftkafka.storage.replica.waiters cimport FetchWaiters
 
 cdef class Watch:
     cdef public object delayed

@@ -3,7 +3,7 @@
 import asyncio
 from typing import Protocol
 
-from raftkafka.replica.waiters import FetchWaiters
+from raftkafka.storage.replica.waiters import FetchWaiters
 
 
 class Waiting(Protocol):

@@ -7,14 +7,14 @@ from typing import Final
 from raftkafka.broker.inquiry import ask_nodes
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.requests.services import Routes, Services
-from raftkafka.compiled.loader import obstacle
-from raftkafka.compiled.status import MODULES
 from raftkafka.model.api.compiled_code import (
     CompiledCode,
     DescribeCompiledCode,
     DescribeCompiledCodeResponse,
     MissingModules,
 )
+from raftkafka.model.compiled.loader import obstacle
+from raftkafka.model.compiled.status import MODULES
 from raftkafka.model.context import RequestContext
 from raftkafka.model.ids import NodeId
 from raftkafka.ports.peer import Peers

@@ -27,7 +27,7 @@ from raftkafka.model.errors import ApiError, ErrorCode, StorageError
 from raftkafka.model.ids import NO_EPOCH, Offset, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.model.topics import INTERNAL_TOPICS
-from raftkafka.replica.waiters import WAIT_MAX_S
+from raftkafka.storage.replica.waiters import WAIT_MAX_S
 
 _log: Final = logging.getLogger("raftkafka.broker")
 

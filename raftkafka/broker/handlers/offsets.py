@@ -34,9 +34,9 @@ from raftkafka.model.ids import (
     TopicIdPartition,
 )
 from raftkafka.model.slices import pause, sliced, sliced_sparsely
-from raftkafka.replica import append_rules
 from raftkafka.storage.log import LogChangedError
 from raftkafka.storage.read.lookup import Finished, Found, HeavySearchError, only_light
+from raftkafka.storage.replica import append_rules
 
 SEARCHES_AT_ONCE: Final = 32
 """In the object store, for one request."""

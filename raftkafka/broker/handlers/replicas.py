@@ -16,8 +16,8 @@ from raftkafka.model.errors import CorruptionError, DiskFullError, FileError, St
 from raftkafka.model.ids import NO_NODE, Offset, TopicId, TopicIdPartition
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.directory.folders import kept_logs
+from raftkafka.storage.replica.epochs import EpochHistory
 
 _KeptLogs = dict[tuple[TopicId, int], list[str]]
 

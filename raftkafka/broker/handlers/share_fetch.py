@@ -42,9 +42,9 @@ from raftkafka.model.encoding.kafka_types import STRING_MAX_BYTES
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import GroupId, NodeId, TopicIdPartition
 from raftkafka.model.slices import sliced_rows
-from raftkafka.replica.waiters import WAIT_MAX_S
 from raftkafka.share.delivery import has_turn
 from raftkafka.share.timeouts import REQUEST_TIMEOUT_S
+from raftkafka.storage.replica.waiters import WAIT_MAX_S
 
 _INVALID: Final = ErrorCode.INVALID_REQUEST
 

@@ -20,7 +20,7 @@ from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.reporting import PassProblems, run_step
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.turns import in_slices
-from raftkafka.compiled.loader import obstacle
+from raftkafka.model.compiled.loader import obstacle
 from raftkafka.model.errors import ApiError, CorruptionError, DiskFullError, StorageError
 from raftkafka.model.limited_log import LimitedLog
 from raftkafka.model.slices import sliced

@@ -39,10 +39,10 @@ from raftkafka.model.ids import BrokerEpoch, DirectoryId, TopicIdPartition
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
 from raftkafka.ports.probe import LogDirectoryStatistics, Probe
-from raftkafka.replica.uncommitted import Backlog
 from raftkafka.settings.values import FlushPolicy
 from raftkafka.storage.directory.log_directory import LogDirectory
 from raftkafka.storage.log import Log
+from raftkafka.storage.replica.uncommitted import Backlog
 
 _log = logging.getLogger("raftkafka.log")
 

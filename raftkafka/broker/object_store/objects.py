@@ -23,8 +23,8 @@ from raftkafka.model.errors import CorruptionError
 from raftkafka.model.ids import Offset, TimestampMs, TopicIdPartition
 from raftkafka.model.tiers import Head
 from raftkafka.ports.object_store import BadObjectError, Content, ObjectStore, StoreError
-from raftkafka.replica.aborted import ROW
 from raftkafka.settings.values import LogSettings
+from raftkafka.storage.replica.aborted import ROW
 from raftkafka.storage.tier import blocks, formats, names
 from raftkafka.storage.tier.formats import Block, Entry, Index, Manifest
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.ids import Offset
-from raftkafka.replica.aborted import Aborted
 from raftkafka.storage.read.planned_read import ReadResult
+from raftkafka.storage.replica.aborted import Aborted
 
 
 async def read_cold(partition: Partition, offset: int, *, max_bytes: int, end: Offset) -> ReadResult:

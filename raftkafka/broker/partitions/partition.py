@@ -1,7 +1,7 @@
 """One replica on this node: its log, its role, and its delayed requests.
 
 Its role and its offsets are stored in the log's append state (docs/design/produce.md). The
-high watermark moves by `replica.append_rules` on a leader, and by the leader's fetch
+high watermark moves by `storage.replica.append_rules` on a leader, and by the leader's fetch
 responses on a follower. `roles` has the steps of a role change, `fitness` decides when a replica should give up its
 role, and `replication.progress` records how far a leader's followers are.
 """
@@ -37,14 +37,14 @@ from raftkafka.model.tiers import NO_HEAD, Head
 from raftkafka.ports.disk import File
 from raftkafka.record.layout import RecordFields
 from raftkafka.record.markers import Marker
-from raftkafka.replica import append_rules
-from raftkafka.replica.disk_errors import disk_refusal
-from raftkafka.replica.leader import LeaderState
-from raftkafka.replica.uncommitted import Backlog
-from raftkafka.replica.waiters import CommitQueue, OnDone
 from raftkafka.settings.values import INT64_MAX, FlushPolicy
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.log import Appended, Log
+from raftkafka.storage.replica import append_rules
+from raftkafka.storage.replica.disk_errors import disk_refusal
+from raftkafka.storage.replica.leader import LeaderState
+from raftkafka.storage.replica.uncommitted import Backlog
+from raftkafka.storage.replica.waiters import CommitQueue, OnDone
 
 _log = logging.getLogger("raftkafka.partition")
 

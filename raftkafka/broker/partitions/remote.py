@@ -9,10 +9,10 @@ from collections.abc import Callable
 from typing import Protocol
 
 from raftkafka.model.ids import LeaderEpoch, Offset
-from raftkafka.replica.epochs import EpochHistory
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.read.lookup import Found
 from raftkafka.storage.read.planned_read import ReadResult
+from raftkafka.storage.replica.epochs import EpochHistory
+from raftkafka.storage.replica.producers import ProducerTable
 
 
 class RemoteTier[Partition](Protocol):

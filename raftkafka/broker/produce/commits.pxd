@@ -1,7 +1,7 @@
 from libc.stdint cimport int64_t
 
 from raftkafka.record.produce_table cimport ProduceTable
-from raftkafka.replica.append_state cimport AppendState
+from raftkafka.storage.replica.append_state cimport AppendState
 
 cdef object _NONE
 

@@ -13,8 +13,8 @@ from raftkafka.broker.responses.timeouts import Timeouts
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import sliced_rows
 from raftkafka.record.produce_table import ProduceTable
-from raftkafka.replica.append_state import AppendState
-from raftkafka.replica.waiters import WAIT_MAX_S
+from raftkafka.storage.replica.append_state import AppendState
+from raftkafka.storage.replica.waiters import WAIT_MAX_S
 
 UNKNOWN_OUTCOME: Final = "appended, but not known to be committed: the outcome is unknown"
 

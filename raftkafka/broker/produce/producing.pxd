@@ -5,7 +5,7 @@ from raftkafka.broker.produce cimport row_checks
 from raftkafka.broker.produce.commits cimport RowCommits
 from raftkafka.record cimport framing
 from raftkafka.record.produce_table cimport ProduceRow, ProduceTable
-from raftkafka.replica cimport append_rules
+from raftkafka.storage.replica cimport append_rules
 from raftkafka.storage.append.appender cimport Appender
 
 cdef int64_t _ALL, _ROW_COST

@@ -19,8 +19,8 @@ from raftkafka.ports.clock import Clock
 from raftkafka.record import framing
 from raftkafka.record.compression import Workspace
 from raftkafka.record.produce_table import ProduceRow, ProduceTable
-from raftkafka.replica import append_rules
 from raftkafka.storage.append.appender import Appender
+from raftkafka.storage.replica import append_rules
 
 _ALL: Final = -1
 _ROW_COST: Final = 16 << 10

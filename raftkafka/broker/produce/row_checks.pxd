@@ -3,7 +3,7 @@ from libc.stdint cimport int64_t
 
 from raftkafka.record cimport framing
 from raftkafka.record.produce_table cimport ProduceRow, ProduceTable
-from raftkafka.replica cimport append_rules
+from raftkafka.storage.replica cimport append_rules
 from raftkafka.storage.append.appender cimport Appender
 
 cdef int64_t _HEADER_BYTES, _MAGIC

@@ -12,8 +12,8 @@ from raftkafka.record import framing, header
 from raftkafka.record.compression import Workspace, WorkspaceFullError
 from raftkafka.record.corrections import UnusableBatchError
 from raftkafka.record.produce_table import ProduceRow, ProduceTable
-from raftkafka.replica import append_rules
 from raftkafka.storage.append.appender import Appender
+from raftkafka.storage.replica import append_rules
 
 ON_LOOP_BYTES: Final = 1 << 20
 """What a request may decompress on the event loop, in under a millisecond. A thread would add much to less work."""

@@ -25,12 +25,12 @@ from raftkafka.broker.replication.leader_connection import FETCH_GRACE_S
 from raftkafka.model.api.fetch import FetchPartition
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ErrorCode
+from raftkafka.model.fetch_session import AskingSession
 from raftkafka.model.ids import NO_EPOCH, NodeId, Offset, TopicIdPartition
 from raftkafka.model.slices import FEW_ROWS, pause, sliced
-from raftkafka.replica.fetch_session import AskingSession
-from raftkafka.replica.pauses import Pauses
-from raftkafka.replica.rounds import Rounds
 from raftkafka.settings.values import ReplicaSettings
+from raftkafka.storage.replica.pauses import Pauses
+from raftkafka.storage.replica.rounds import Rounds
 
 _log = logging.getLogger("raftkafka.fetcher")
 

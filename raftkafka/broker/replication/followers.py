@@ -13,7 +13,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.fetch_table import FetchTable
 from raftkafka.model.ids import NodeId
-from raftkafka.replica.uncommitted import Backlog
+from raftkafka.storage.replica.uncommitted import Backlog
 
 _NONE: Final = ErrorCode.NONE
 _ANY_FETCH: Final = Fetch(partitions=())

@@ -17,7 +17,7 @@ from typing import Final
 
 from raftkafka.broker.fetch.lane import Lane
 from raftkafka.model.ids import NodeId
-from raftkafka.replica.uncommitted import Backlog
+from raftkafka.storage.replica.uncommitted import Backlog
 
 ROUND_MIN_S: Final = 0.001
 """The resolution of the loop's timers. Nothing waits while rounds are shorter."""

@@ -29,7 +29,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import BrokerEpoch, NodeId, Offset
 from raftkafka.model.slices import sliced
 from raftkafka.ports.probe import Probe
-from raftkafka.replica.leader import LeaderState
+from raftkafka.storage.replica.leader import LeaderState
 
 _log = logging.getLogger("raftkafka.isr")
 

@@ -15,9 +15,9 @@ from typing import Final
 from raftkafka.broker.jobs import runner
 from raftkafka.model.api.fetch import Fetch, FetchResponse
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.model.fetch_session import INITIAL_EPOCH, next_epoch
 from raftkafka.model.ids import NodeId
 from raftkafka.ports.peer import FETCH, Peers, PeerUnavailableError
-from raftkafka.replica.fetch_session import INITIAL_EPOCH, next_epoch
 
 _log = logging.getLogger("raftkafka.fetcher")
 

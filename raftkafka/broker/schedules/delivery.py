@@ -26,10 +26,10 @@ from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import Offset, PartitionIndex, ProducerId
 from raftkafka.ports.clock import Clock
 from raftkafka.record.build import encode_records
-from raftkafka.replica.producer_entry import SEQUENCE_MAX
 from raftkafka.schedule import notes
 from raftkafka.schedule.notes import Cancelled, Delivered, Note, Returned, Taken
 from raftkafka.schedule.waiting import Entry
+from raftkafka.storage.replica.producer_entry import SEQUENCE_MAX
 
 BATCH_RECORDS_MAX: Final = 1_000
 BATCH_BYTES: Final = 512 << 10

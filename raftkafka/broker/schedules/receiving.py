@@ -22,8 +22,8 @@ from raftkafka.model.ids import NO_EPOCH, LeaderEpoch, Offset
 from raftkafka.model.slices import sliced
 from raftkafka.ports.clock import Clock
 from raftkafka.record.header import BatchHeader, iter_headers, read_header
-from raftkafka.replica.append_rules import check_writer
-from raftkafka.replica.producer_entry import SEQUENCE_MAX, newest_of
+from raftkafka.storage.replica.append_rules import check_writer
+from raftkafka.storage.replica.producer_entry import SEQUENCE_MAX, newest_of
 
 COMMIT_TIMEOUT_S: Final = 25.0
 SEARCH_BYTES: Final = 1 << 20

@@ -12,7 +12,7 @@ from typing import Final
 
 from raftkafka.model.slices import pause
 from raftkafka.record.header import CONTROL, LENGTH_OVERHEAD, TRANSACTIONAL
-from raftkafka.replica.aborted import Aborted
+from raftkafka.storage.replica.aborted import Aborted
 
 _HEADER: Final = Struct(">qi9xhi16xq6xi").unpack_from
 """Base offset, length, attributes, last offset delta, producer id and record count."""

@@ -29,9 +29,9 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import FEW_ROWS, sliced, sliced_rows
-from raftkafka.replica.waiters import WAIT_MAX_S
 from raftkafka.share.delivery import TURN_GAP_MS
 from raftkafka.share.timeouts import REQUEST_TIMEOUT_S
+from raftkafka.storage.replica.waiters import WAIT_MAX_S
 
 LOADS_MAX: Final = 3
 """One exchange may find a state void, the next one loads it, and the last one stores its start offset."""

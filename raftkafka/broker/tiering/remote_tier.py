@@ -25,12 +25,12 @@ from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode
 from raftkafka.model.ids import NO_EPOCH, LeaderEpoch, Offset
 from raftkafka.model.tiers import Head
 from raftkafka.ports.object_store import BadObjectError, Content, StoreError
-from raftkafka.replica.epochs import EpochHistory
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.settings.values import ObjectStoreSettings
 from raftkafka.storage.producers import state as snapshots
 from raftkafka.storage.read.lookup import Found
 from raftkafka.storage.read.planned_read import ReadResult
+from raftkafka.storage.replica.epochs import EpochHistory
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.tier import formats
 
 READ_PROBLEM_S: Final = 60.0

@@ -15,8 +15,8 @@ from raftkafka.model.escaping import shell_command
 from raftkafka.model.ids import Offset
 from raftkafka.model.tiers import Head
 from raftkafka.ports.object_store import BadObjectError
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.log import LogChangedError
+from raftkafka.storage.replica.epochs import EpochHistory
 from raftkafka.storage.tier import formats
 from raftkafka.storage.tier.formats import Entry
 

@@ -25,9 +25,9 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.model.ids import Offset
 from raftkafka.model.tiers import Head
 from raftkafka.ports.object_store import Content
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.cleanup.local_retention import Closed
 from raftkafka.storage.read.lookup import HeavySearchError
+from raftkafka.storage.replica.epochs import EpochHistory
 from raftkafka.storage.tier import blocks, formats, names
 from raftkafka.storage.tier.formats import Block, Entry, Manifest
 

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from raftkafka.cli.conflicts import was_typed
-from raftkafka.compiled.loader import obstacle
-from raftkafka.compiled.status import summary
+from raftkafka.model.compiled.loader import obstacle
+from raftkafka.model.compiled.status import summary
 from raftkafka.operations.cluster_variables import VARIABLES
 from raftkafka.operations.terminal.output import line, say
 

@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from typing import Final
 
 from raftkafka.client.types import TopicPartition
-from raftkafka.group.consumer_protocol import PROTOCOL_TYPE, decode_assignment, decode_subscription
 from raftkafka.model.api.consumer_groups import (
     CLASSIC_MEMBER,
     DescribedConsumer,
@@ -16,6 +15,7 @@ from raftkafka.model.api.consumer_groups import (
 )
 from raftkafka.model.api.groups import DescribedGroup, DescribedMember, GroupEvent
 from raftkafka.model.api.share_groups import DescribedShareGroup, DescribedShareMember
+from raftkafka.model.consumer_protocol import PROTOCOL_TYPE, decode_assignment, decode_subscription
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NodeId

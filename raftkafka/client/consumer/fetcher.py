@@ -26,9 +26,9 @@ from raftkafka.model.api import Response
 from raftkafka.model.api.fetch import Fetch, FetchPartition, FetchPartitionResponse, FetchResponse
 from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError, CorruptionError, ErrorCode, ProtocolError, RaftKafkaError
+from raftkafka.model.fetch_session import AskingSession
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_NODE, NodeId, Offset, PartitionIndex, TimestampMs, TopicIdPartition
-from raftkafka.replica.fetch_session import AskingSession
 
 _log = logging.getLogger("raftkafka.client")
 

@@ -2,7 +2,7 @@ cimport cpython.time as time
 cimport cython
 from libc.stdint cimport int64_t
 
-cimport raftkafka.compiled.objects as objects
+cimport raftkafka.model.compiled.objects as objects
 cimport raftkafka.record.layout as layout
 
 cdef type _DELIVERY

@@ -17,7 +17,7 @@ from typing import Final
 
 from raftkafka.client.producer.futures import Delivery, LazyDelivery, Outcome
 from raftkafka.client.types import Headers, RecordMetadata
-from raftkafka.compiled import objects
+from raftkafka.model.compiled import objects
 from raftkafka.record import layout
 from raftkafka.record.header import HEADER_BYTES
 from raftkafka.record.layout import RecordFields

@@ -21,7 +21,7 @@ from raftkafka.model.errors import ApiError, ErrorCode, RaftKafkaError
 from raftkafka.model.ids import NO_PRODUCER_ID, LeaderEpoch, ProducerId, TopicId
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import TRANSACTIONAL, read_header, set_attributes, set_producer
-from raftkafka.replica.producer_entry import BATCHES_REMEMBERED, sequence_after
+from raftkafka.storage.replica.producer_entry import BATCHES_REMEMBERED, sequence_after
 
 PRODUCER_EPOCH_MAX: Final = (1 << 15) - 1
 

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.group import consumer_protocol
 from raftkafka.group.classic.deadlines import Deadlines
 from raftkafka.group.classic.members import NEVER, Member, Members
 from raftkafka.group.classic.outbox import Outbox
@@ -30,6 +29,7 @@ from raftkafka.group.effects import (
 from raftkafka.group.history import event, new_history, said
 from raftkafka.group.records import StoredGroup
 from raftkafka.group.subscriptions import Subscriptions
+from raftkafka.model import consumer_protocol
 from raftkafka.model.api.group_members import JoinGroupResponse, SyncGroup, SyncGroupResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_GENERATION, NO_MEMBER, NO_TIMESTAMP, GenerationId, MemberId, TimestampMs

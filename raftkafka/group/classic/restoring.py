@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections import deque
 
-from raftkafka.group import consumer_protocol
 from raftkafka.group.classic.members import Member
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.effects import GroupLimits, GroupState, Now
 from raftkafka.group.records import StoredGroup
+from raftkafka.model import consumer_protocol
 from raftkafka.model.api.group_members import JoinGroupProtocol
 from raftkafka.model.api.groups import GroupEvent
 from raftkafka.model.ids import GenerationId

@@ -10,17 +10,17 @@ from __future__ import annotations
 from math import inf
 from typing import Final
 
-from raftkafka.group import consumer_protocol
 from raftkafka.group.consumer.heartbeats import check_room
 from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.consumer.partitions import AnyPartitions, Partitions, Topics, minus
 from raftkafka.group.consumer.roster import Member
 from raftkafka.group.consumer.values import MemberState, Profile
-from raftkafka.group.consumer_protocol import AssignedPartition, Assignment, Subscription
 from raftkafka.group.effects import Client, Now
 from raftkafka.group.history import said
+from raftkafka.model import consumer_protocol
 from raftkafka.model.api.consumer_groups import STATIC_LEAVE_EPOCH
 from raftkafka.model.api.group_members import Heartbeat, JoinGroup, LeavingMember, SyncGroup
+from raftkafka.model.consumer_protocol import AssignedPartition, Assignment, Subscription
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.ids import NO_MEMBER, MemberId, PartitionIndex, TopicId
 from raftkafka.model.slices import sliced_sparsely

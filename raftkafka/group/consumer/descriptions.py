@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from math import inf
 
-from raftkafka.group import consumer_protocol
 from raftkafka.group.consumer.classic_members import encoded_assignment
 from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.consumer.partitions import AnyPartitions, Topics, union
-from raftkafka.group.consumer_protocol import Subscription
 from raftkafka.group.effects import Now
+from raftkafka.model import consumer_protocol
 from raftkafka.model.api import consumer_groups as api
 from raftkafka.model.api.groups import DescribedGroup, DescribedMember
+from raftkafka.model.consumer_protocol import Subscription
 from raftkafka.model.ids import NO_TIMESTAMP, TimestampMs, TopicId
 from raftkafka.model.slices import sliced, sliced_sort, sliced_sparsely
 

@@ -12,7 +12,6 @@ from functools import partial
 from math import inf
 from typing import Final
 
-from raftkafka.group import consumer_protocol
 from raftkafka.group.consumer.partitions import NOTHING, Partitions, Topics, granted, minus
 from raftkafka.group.consumer.reconciliation import Goal, Sign, after_report, next_holding, owes_release, while_in_doubt
 from raftkafka.group.consumer.roster import NO_HOLDING, NO_PROFILE, Member, Roster
@@ -32,6 +31,7 @@ from raftkafka.group.consumer.values import (
 from raftkafka.group.effects import GroupState, Now
 from raftkafka.group.history import event, new_history
 from raftkafka.group.subscriptions import Subscriptions
+from raftkafka.model import consumer_protocol
 from raftkafka.model.api.consumer_groups import STATIC_LEAVE_EPOCH
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_TIMESTAMP, GenerationId, GroupId, MemberId, TimestampMs, TopicId

@@ -12,7 +12,6 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from raftkafka.group import consumer_protocol
 from raftkafka.group.classic import members, restoring
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.consumer import targets
@@ -23,6 +22,7 @@ from raftkafka.group.consumer.roster import Member
 from raftkafka.group.consumer.values import FIRST_EPOCH, Holding, Kind, MemberState, Profile, TargetEpoch
 from raftkafka.group.effects import GroupLimits, GroupState, Now
 from raftkafka.group.records import GroupLogRecord, GroupRecord
+from raftkafka.model import consumer_protocol
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.ids import GenerationId, GroupId, TimestampMs
 from raftkafka.model.slices import sliced

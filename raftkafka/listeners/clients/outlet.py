@@ -13,12 +13,12 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
+from raftkafka.adapters.sockets.transport import SocketTransport
 from raftkafka.listeners.clients.responses import ResponseQueue
 from raftkafka.listeners.held_bytes import LIGHT_BYTES
 from raftkafka.model.file_region import FileRegion
 from raftkafka.model.slices import pause
 from raftkafka.ports.sender import Sender
-from raftkafka.sockets.transport import SocketTransport
 
 _LOG: Final = logging.getLogger("raftkafka.network")
 

@@ -16,6 +16,9 @@ from typing import Final, Protocol, cast
 from starlette.types import Message, Receive, Scope, Send
 from uvicorn import Config
 
+from raftkafka.adapters.sockets.budget import SocketBudget
+from raftkafka.adapters.sockets.handshakes import Handshakes
+from raftkafka.adapters.sockets.server import Server, listen
 from raftkafka.listeners.complaints import complaint_log
 from raftkafka.listeners.http.connection import HttpConnection, Refusal, ServerState, error_body, plain_headers
 from raftkafka.listeners.http.limits import HttpLimits
@@ -23,9 +26,6 @@ from raftkafka.model.errors import StartupError
 from raftkafka.ports.access import CONNECTION
 from raftkafka.ports.tls import Tls
 from raftkafka.settings.values import Listener
-from raftkafka.sockets.budget import SocketBudget
-from raftkafka.sockets.handshakes import Handshakes
-from raftkafka.sockets.server import Server, listen
 
 _LOG: Final = logging.getLogger("raftkafka.http")
 _EVENT_STREAM = b"text/event-stream"

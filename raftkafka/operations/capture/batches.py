@@ -10,7 +10,7 @@ from raftkafka.operations.capture.masking import HEADERS, KEYS, VALUES, Mask
 from raftkafka.record.assembling import Batch, batch_of, encode_field, encode_record
 from raftkafka.record.rewrite import RawRecord, raw_records, section_of
 from raftkafka.record.varint import VARINT_BYTES_MAX, decode_varint, encode_varint
-from raftkafka.replica.producer_entry import SEQUENCE_MAX
+from raftkafka.storage.replica.producer_entry import SEQUENCE_MAX
 
 
 def sliced(batch: Batch, start: int, end: int, mask: Mask) -> Batch | None:

@@ -1,4 +1,4 @@
-"""The cluster that is captured: reads it with `client.source`, and retries while leaders and coordinators move. Layer 5."""
+"""The cluster that is captured: reads it with `adapters.source`, and retries while leaders and coordinators move. Layer 5."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable
 from typing import Final, NamedTuple
 
+from raftkafka.adapters.source.cluster import OtherCluster
+from raftkafka.adapters.source.connection import Options, UnusableServerError
 from raftkafka.client.connection.address import parse_bootstrap
 from raftkafka.client.connection.security import ClientSecurity
-from raftkafka.client.source.cluster import OtherCluster
-from raftkafka.client.source.connection import Options, UnusableServerError
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.configs import ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode

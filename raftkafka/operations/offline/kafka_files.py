@@ -18,9 +18,6 @@ from raftkafka._input_files import BULK, LISTS, read_bounded
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.model.errors import ConfigurationError, CorruptionError, StartupError
 from raftkafka.model.frozen import frozen
-from raftkafka.replica.aborted import Aborted
-from raftkafka.replica.epochs import EpochHistory
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.directory import checkpoint
 from raftkafka.storage.directory.log_directory import CLEAN_SHUTDOWN_FILE, LOCK_FILE, META_FILE
 from raftkafka.storage.directory.state_format import STATE_FILES, read_state
@@ -28,6 +25,9 @@ from raftkafka.storage.epoch_file import EPOCHS_FILE
 from raftkafka.storage.producers import abort_index
 from raftkafka.storage.producers import state as producer_state
 from raftkafka.storage.producers.state import SNAPSHOT_SUFFIX
+from raftkafka.storage.replica.aborted import Aborted
+from raftkafka.storage.replica.epochs import EpochHistory
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.segment.segment import ABORT_INDEX_SUFFIX, INDEX_SUFFIX, LOG_SUFFIX, TIME_INDEX_SUFFIX
 
 _PARTITION: Final = re.compile(r"(?P<topic>[A-Za-z0-9._-]{1,249})-(?P<partition>0|[1-9][0-9]{0,9})")

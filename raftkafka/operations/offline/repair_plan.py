@@ -18,8 +18,8 @@ from raftkafka.record.assembling import blank_header
 from raftkafka.record.header import CONTROL, HEADER_BYTES, MAGIC, TRANSACTIONAL, stamp
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.rewrite import emptied
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.batches import StoredBatch, content_ok, shape_at
+from raftkafka.storage.replica.epochs import EpochHistory
 from raftkafka.storage.segment.index import RELATIVE_MAX
 
 _MAGIC_AT: Final = 16

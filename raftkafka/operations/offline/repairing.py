@@ -26,7 +26,6 @@ from raftkafka.operations.offline.kept_copies import KeptCopies, read_segment
 from raftkafka.operations.offline.repair_plan import RepairPlan
 from raftkafka.operations.offline.replaying import replay_journal
 from raftkafka.ports.disk import Disk
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.cleanup.swap import SWAP_SUFFIX
 from raftkafka.storage.directory.folders import STRAY_SUFFIX, kept_logs, log_name, partition_in_name, read_topic_id
 from raftkafka.storage.directory.log_directory import CLEAN_SHUTDOWN_FILE, LOCK_FILE, META_FILE
@@ -38,6 +37,7 @@ from raftkafka.storage.epoch_file import load_epochs
 from raftkafka.storage.producers.state import snapshot_offsets
 from raftkafka.storage.recovery.files import drop_snapshots
 from raftkafka.storage.recovery.recover import SPARSE_FILE
+from raftkafka.storage.replica.epochs import EpochHistory
 from raftkafka.storage.saved_log import START_SUFFIX
 from raftkafka.storage.segment.segment import ABORT_INDEX_SUFFIX, base_offsets, file_name
 

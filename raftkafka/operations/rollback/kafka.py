@@ -11,10 +11,10 @@ from collections.abc import Awaitable, Callable, Collection, Mapping
 from functools import partial
 from typing import Final
 
+from raftkafka.adapters.source.cluster import OtherCluster
+from raftkafka.adapters.source.connection import Options
 from raftkafka.client.connection.address import parse_bootstrap, protocol_of
 from raftkafka.client.connection.security import SecurityOptions, client_security
-from raftkafka.client.source.cluster import OtherCluster
-from raftkafka.client.source.connection import Options
 from raftkafka.client.types import TopicPartition
 from raftkafka.model.api.configs import AlterOperation, ResourceType
 from raftkafka.model.api.offsets import EARLIEST, LATEST

@@ -13,9 +13,9 @@ from typing import Any, Final
 from raftkafka.model.encoding.kafka_types import FlexibleReader, Reader
 from raftkafka.model.errors import CorruptionError, ProtocolError
 from raftkafka.record.iterate import Record
-from raftkafka.replica.producer_entry import SEQUENCE_MAX
 from raftkafka.storage.producers import abort_index
 from raftkafka.storage.producers import state as producer_state
+from raftkafka.storage.replica.producer_entry import SEQUENCE_MAX
 
 _MARKERS: Final = {0: "ABORT", 1: "COMMIT"}
 _STATES: Final = (

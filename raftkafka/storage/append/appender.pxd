@@ -3,8 +3,8 @@ from libc.stdint cimport int64_t
 
 from raftkafka.record.batch_cursor cimport BatchCursor
 from raftkafka.record.produced cimport BatchCheck
-from raftkafka.replica.append_state cimport AppendState
-from raftkafka.replica.sequences cimport Sequences
+from raftkafka.storage.replica.append_state cimport AppendState
+from raftkafka.storage.replica.sequences cimport Sequences
 from raftkafka.storage.segment.segment_end cimport SegmentEnd
 
 cdef int64_t _HEADER_BYTES, _CONTROL

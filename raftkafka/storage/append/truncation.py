@@ -12,7 +12,6 @@ from functools import partial
 from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError
 from raftkafka.model.ids import Offset
 from raftkafka.ports.disk import Disk
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.cleanup.compaction import Compactor
 from raftkafka.storage.epoch_file import EpochFile
@@ -20,6 +19,7 @@ from raftkafka.storage.producers import replay as producer_replay
 from raftkafka.storage.producers.state import ProducerState, encode
 from raftkafka.storage.read import lookup
 from raftkafka.storage.read.log_reads import LogChangedError, LogReads
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.saved_log import SavedLog
 from raftkafka.storage.segment.segments import Segments
 

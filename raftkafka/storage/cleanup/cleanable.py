@@ -9,12 +9,12 @@ from __future__ import annotations
 from itertools import pairwise
 
 from raftkafka.model.frozen import frozen
-from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.settings.values import INT64_MAX
 from raftkafka.storage.cleanup.retention import newest_ms
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.producers import abort_index
 from raftkafka.storage.read import lookup
+from raftkafka.storage.replica.aborted import AbortedTransactions
 from raftkafka.storage.segment.index import RELATIVE_MAX
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments

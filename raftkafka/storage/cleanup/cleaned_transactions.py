@@ -11,7 +11,7 @@ from typing import Final
 
 from raftkafka.model.slices import sliced
 from raftkafka.record.header import BatchHeader
-from raftkafka.replica.aborted import AbortedTransactions
+from raftkafka.storage.replica.aborted import AbortedTransactions
 
 _ROWS_AT_ONCE: Final = 500
 

@@ -30,9 +30,6 @@ from raftkafka.record.compression import compress
 from raftkafka.record.header import CONTROL, DELETE_HORIZON, TRANSACTIONAL, BatchHeader, Buffer
 from raftkafka.record.markers import read_marker
 from raftkafka.record.sifting import TIME_MAX_MS, Plain, Reduced, Sifted, Sifter
-from raftkafka.replica.aborted import AbortedTransactions
-from raftkafka.replica.epochs import EpochHistory
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.cleanup.cleanable import Cleanable, cleanable_part, groups
 from raftkafka.storage.cleanup.cleaned_copy import CleanedCopy
 from raftkafka.storage.cleanup.cleaned_transactions import CleanedTransactions
@@ -47,6 +44,9 @@ from raftkafka.storage.cleanup.cleaning_reader import (
 from raftkafka.storage.cleanup.expiry import Expiry
 from raftkafka.storage.cleanup.last_batches import LastBatches
 from raftkafka.storage.config import LogConfig
+from raftkafka.storage.replica.aborted import AbortedTransactions
+from raftkafka.storage.replica.epochs import EpochHistory
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.saved_log import SavedLog
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments

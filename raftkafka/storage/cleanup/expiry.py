@@ -1,4 +1,4 @@
-"""Remembers up to where tombstones and markers may have left a log. `replica.catching_up` says why.
+"""Remembers up to where tombstones and markers may have left a log. `storage.replica.catching_up` says why.
 
 Layer 2. Invariant (I3): no tombstone and no marker has expired at or after `Expiry.until`, here or in a replica from
 which this log was copied. The offset is the name of an empty file, which needs no block and moves with its folder.
@@ -12,7 +12,7 @@ from typing import Final
 
 from raftkafka.model.errors import DiskFullError
 from raftkafka.ports.disk import Disk
-from raftkafka.replica.catching_up import CatchingUp
+from raftkafka.storage.replica.catching_up import CatchingUp
 from raftkafka.storage.segment.segment import base_offsets, file_name
 
 EXPIRED_SUFFIX: Final = ".expired.tmp"

@@ -7,8 +7,8 @@ that has not expired, also after a truncation of what is uncommitted. As in Kafk
 from __future__ import annotations
 
 from raftkafka.record.header import CONTROL, BatchHeader
-from raftkafka.replica.producer_entry import ProducerEntry, sequence_after
-from raftkafka.replica.producers import ProducerTable
+from raftkafka.storage.replica.producer_entry import ProducerEntry, sequence_after
+from raftkafka.storage.replica.producers import ProducerTable
 
 
 class LastBatches:

@@ -13,7 +13,6 @@ from typing import Final
 
 from raftkafka.model.errors import ApiError, DiskFullError
 from raftkafka.model.ids import Offset, TimestampMs
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.settings.values import INT64_MAX
 from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.cleanup import local_retention, retention
@@ -25,6 +24,7 @@ from raftkafka.storage.producers import replay
 from raftkafka.storage.producers.state import ProducerState
 from raftkafka.storage.read import lookup
 from raftkafka.storage.read.log_reads import LogChangedError, LogReads
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
 

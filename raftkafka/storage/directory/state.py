@@ -9,9 +9,9 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from raftkafka.model.ids import BrokerEpoch, Offset, TopicId
-from raftkafka.replica.epochs import EpochEntry
 from raftkafka.storage.directory.identity import DirectoryIdentity
 from raftkafka.storage.journal.voids import Void
+from raftkafka.storage.replica.epochs import EpochEntry
 
 LogName = tuple[str, int]
 """`(topic, partition)`; a log directory holds one log per name."""

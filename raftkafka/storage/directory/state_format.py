@@ -25,10 +25,10 @@ from crc32c import crc32c
 from raftkafka.model.errors import CorruptionError, FileError, StartupError
 from raftkafka.model.slices import pause
 from raftkafka.ports.disk import Disk
-from raftkafka.replica.epochs import EpochEntry
 from raftkafka.storage.directory.identity import DirectoryIdentity
 from raftkafka.storage.directory.state import DirectoryState, ExpectedJournal, LogName, LogState, SegmentState
 from raftkafka.storage.journal.voids import Void
+from raftkafka.storage.replica.epochs import EpochEntry
 
 STATE_FILES: Final = ("log-state", "log-state.copy")
 VERSION: Final = 1

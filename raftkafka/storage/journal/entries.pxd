@@ -1,8 +1,8 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport system
-from raftkafka.replica cimport append_rules
+from raftkafka.model.compiled cimport system
+from raftkafka.storage.replica cimport append_rules
 from raftkafka.storage.append.appender cimport Appender
 
 cdef int64_t _ENTRY_BYTES

@@ -6,17 +6,17 @@ its last commit share one entry.
 
 from typing import Any, Final
 
-from raftkafka.compiled import system
+from raftkafka.model.compiled import system
 from raftkafka.model.errors import FileError
 from raftkafka.ports.disk import File
-from raftkafka.replica import append_rules
 from raftkafka.storage.append.appender import Appender
 from raftkafka.storage.journal.layout import ENTRY, ENTRY_PLACE
+from raftkafka.storage.replica import append_rules
 
 try:
     import cython  # type: ignore[import-untyped]
 except ModuleNotFoundError:
-    from raftkafka.compiled import cython
+    from raftkafka.model.compiled import cython
 
 Rows = list[tuple[Any, Appender]]
 """Partitions with their append states."""

@@ -18,7 +18,7 @@ from typing import Final
 
 from raftkafka.model.errors import CorruptionError, FileError
 from raftkafka.ports.disk import Disk
-from raftkafka.replica.aborted import Aborted, AbortedTransactions
+from raftkafka.storage.replica.aborted import Aborted, AbortedTransactions
 from raftkafka.storage.segment.segment import ABORT_INDEX_SUFFIX, Segment, file_name
 
 ROWS_MAX: Final = 100_000

@@ -14,10 +14,10 @@ from raftkafka.model.errors import CorruptionError
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
 from raftkafka.record.header import CONTROL, HEADER_BYTES
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import walk
 from raftkafka.storage.producers.state import note_batch
 from raftkafka.storage.read import lookup
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
 

@@ -30,12 +30,12 @@ from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk, File
 from raftkafka.record.header import CONTROL, HEADER_BYTES, TRANSACTIONAL, Buffer
 from raftkafka.record.markers import Marker, read_marker
-from raftkafka.replica.aborted import Aborted, AbortedTransactions
-from raftkafka.replica.producer_entry import HEAD, SEQUENCE_MAX, WRITTEN, with_batch
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.settings.values import INT64_MAX
 from raftkafka.storage.batches import StoredBatch, shape_at
 from raftkafka.storage.producers import abort_index
+from raftkafka.storage.replica.aborted import Aborted, AbortedTransactions
+from raftkafka.storage.replica.producer_entry import HEAD, SEQUENCE_MAX, WRITTEN, with_batch
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.segment.segment import Segment, base_offsets, file_name
 from raftkafka.storage.steps import RunsSteps
 

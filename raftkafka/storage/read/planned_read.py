@@ -12,8 +12,8 @@ from raftkafka.model.ids import Offset
 from raftkafka.ports.disk import Disk, RunRead
 from raftkafka.record.batch_cursor import BATCH_BYTES_MAX
 from raftkafka.record.header import HEADER_BYTES
-from raftkafka.replica.aborted import AbortedTransactions
 from raftkafka.storage.read.runs import DAMAGED
+from raftkafka.storage.replica.aborted import AbortedTransactions
 from raftkafka.storage.segment.segment import Segment
 
 HINTS_MAX: Final = 64

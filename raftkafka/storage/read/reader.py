@@ -11,11 +11,11 @@ from typing import Final, NamedTuple
 from raftkafka.model.errors import CorruptionError
 from raftkafka.ports.disk import Disk, File
 from raftkafka.record.header import HEADER_BYTES
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.batches import shape_at, walk
 from raftkafka.storage.read.lookup import load_indexes
 from raftkafka.storage.read.planned_read import BatchPosition, Hints, PlannedRead, ReadResult, read_off_loop
 from raftkafka.storage.read.runs import rules_of
+from raftkafka.storage.replica.epochs import EpochHistory
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import Segments
 

@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport big_endian, checksum
+from raftkafka.model.compiled cimport big_endian, checksum
 
 cdef int64_t _DAMAGED, _HEADER_BYTES, _LENGTH_OVERHEAD, _CRC_START, _MAGIC, _RULES_BYTES
 cdef const int64_t[::1] _NO_EPOCHS

@@ -7,10 +7,10 @@ checksum does not cover offset and epoch, so both are compared with their expect
 from struct import Struct, pack
 from typing import Final
 
-from raftkafka.compiled import big_endian, checksum
+from raftkafka.model.compiled import big_endian, checksum
 from raftkafka.ports.disk import Bytes, Run, RunRead
 from raftkafka.record import header
-from raftkafka.replica.epochs import EpochHistory
+from raftkafka.storage.replica.epochs import EpochHistory
 
 DAMAGED: Final = -1
 

@@ -25,9 +25,6 @@ from raftkafka.model.ids import LeaderEpoch, Offset
 from raftkafka.model.slices import sliced
 from raftkafka.ports.disk import Disk
 from raftkafka.record.header import HEADER_BYTES
-from raftkafka.replica.aborted import AbortedTransactions
-from raftkafka.replica.epochs import EpochHistory
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import shape_at
 from raftkafka.storage.cleanup import swap
 from raftkafka.storage.config import LogConfig
@@ -38,6 +35,9 @@ from raftkafka.storage.producers.state import load, snapshot_offsets
 from raftkafka.storage.recovery import files
 from raftkafka.storage.recovery.scan import Walk, read_little, walk_segment
 from raftkafka.storage.recovery.unknown_end import looks_torn, valid_after
+from raftkafka.storage.replica.aborted import AbortedTransactions
+from raftkafka.storage.replica.epochs import EpochHistory
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.saved_log import RECOVERY_LIMIT_FILE, START_SUFFIX, load_recovery_limit
 from raftkafka.storage.segment.segment import Segment, base_offsets
 from raftkafka.storage.steps import RunsSteps

@@ -11,11 +11,11 @@ from typing import Final
 
 from raftkafka.ports.disk import Disk, File
 from raftkafka.record.header import HEADER_BYTES
-from raftkafka.replica.aborted import AbortedTransactions
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.settings.values import INT64_MAX
 from raftkafka.storage.batches import StoredBatch, content_ok, shape_at
 from raftkafka.storage.producers.state import note_batch
+from raftkafka.storage.replica.aborted import AbortedTransactions
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.segment.index import RELATIVE_MAX
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.steps import RunsSteps

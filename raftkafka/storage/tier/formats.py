@@ -24,9 +24,9 @@ from raftkafka.model.errors import CorruptionError, InvariantViolationError
 from raftkafka.model.ids import LeaderEpoch, Offset
 from raftkafka.model.slices import sliced
 from raftkafka.ports.object_store import Content
-from raftkafka.replica.aborted import AbortedTransactions
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.producers import abort_index
+from raftkafka.storage.replica.aborted import AbortedTransactions
+from raftkafka.storage.replica.epochs import EpochHistory
 from raftkafka.storage.tier import names
 
 MAGIC: Final = b"RKO1"

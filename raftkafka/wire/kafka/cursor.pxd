@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport objects
+from raftkafka.model.compiled cimport objects
 
 cdef int64_t _HEAD_BYTES
 cdef str _NUMBER

@@ -7,7 +7,7 @@ and only after `skip` has checked that.
 from struct import Struct
 from typing import Final
 
-from raftkafka.compiled import objects
+from raftkafka.model.compiled import objects
 from raftkafka.model.encoding.kafka_types import UUID_BYTES, malformed
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.ids import TopicId

@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport big_endian
+from raftkafka.model.compiled cimport big_endian
 from raftkafka.model.fetch_table cimport FetchRow, FetchTable
 from raftkafka.wire.kafka.cursor cimport Cursor
 from raftkafka.wire.kafka.output cimport Output

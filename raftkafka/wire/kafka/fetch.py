@@ -6,8 +6,8 @@ Records are passed on in the buffers that they were read into.
 from struct import Struct
 from typing import Any, Final
 
-from raftkafka.compiled import big_endian
 from raftkafka.model.api.fetch import READ_COMMITTED, FetchPartitionResponse, ForgottenPartition
+from raftkafka.model.compiled import big_endian
 from raftkafka.model.encoding.kafka_types import unsigned_varint
 from raftkafka.model.errors import ErrorCode, ProtocolError
 from raftkafka.model.fetch_table import FetchRow, FetchTable

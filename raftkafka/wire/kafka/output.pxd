@@ -1,7 +1,7 @@
 cimport cython
 from libc.stdint cimport int64_t
 
-from raftkafka.compiled cimport big_endian, objects
+from raftkafka.model.compiled cimport big_endian, objects
 
 cdef int64_t _FIRST_BYTES, _KEPT_MAX_BYTES
 

@@ -2,7 +2,7 @@
 
 from typing import Any, Final
 
-from raftkafka.compiled import big_endian, objects
+from raftkafka.model.compiled import big_endian, objects
 
 _FIRST_BYTES: Final = 4 << 10
 _KEPT_MAX_BYTES: Final = 64 << 10

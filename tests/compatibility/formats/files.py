@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Any, Final
 
 from raftkafka.model.ids import LeaderEpoch, Offset
-from raftkafka.replica.epochs import EpochEntry, EpochHistory
-from raftkafka.replica.producer_entry import ProducerEntry, Written, pack
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.directory import checkpoint
 from raftkafka.storage.producers import state as producer_state
+from raftkafka.storage.replica.epochs import EpochEntry, EpochHistory
+from raftkafka.storage.replica.producer_entry import ProducerEntry, Written, pack
+from raftkafka.storage.replica.producers import ProducerTable
 from tests.compatibility.formats.kinds import Format
 
 _LOG_END: Final = 5_000_000_100

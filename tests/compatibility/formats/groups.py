@@ -6,10 +6,11 @@ from dataclasses import replace
 from struct import Struct
 from typing import Any, Final
 
-from raftkafka.group import consumer_protocol, records
+from raftkafka.group import records
 from raftkafka.group.consumer import codec, values
-from raftkafka.group.consumer_protocol import Assignment, Subscription
+from raftkafka.model import consumer_protocol
 from raftkafka.model.api.group_members import JoinGroupProtocol
+from raftkafka.model.consumer_protocol import Assignment, Subscription
 from raftkafka.model.ids import GenerationId, GroupId, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId
 from tests.compatibility import samples
 from tests.compatibility.formats.kinds import Format

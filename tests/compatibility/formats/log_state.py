@@ -6,11 +6,11 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Any, Final
 
-from raftkafka.replica.epochs import EpochEntry
 from raftkafka.storage.directory import state_format
 from raftkafka.storage.directory.identity import DirectoryIdentity, decode_identity, encode_identity
 from raftkafka.storage.directory.state import DirectoryState, ExpectedJournal, LogState, SegmentState
 from raftkafka.storage.journal.voids import Void
+from raftkafka.storage.replica.epochs import EpochEntry
 from tests.compatibility.formats.kinds import Format
 
 _SEQUENCE: Final = 5_000_000_000

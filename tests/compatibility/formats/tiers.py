@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any, Final
 
 from raftkafka.model.ids import TopicIdPartition
-from raftkafka.replica.aborted import ROW, Aborted
-from raftkafka.replica.epochs import EpochEntry, EpochHistory
+from raftkafka.storage.replica.aborted import ROW, Aborted
+from raftkafka.storage.replica.epochs import EpochEntry, EpochHistory
 from raftkafka.storage.tier import formats, names
 from raftkafka.storage.tier.formats import Block, Entry, Manifest
 from tests.compatibility.formats.kinds import Format

@@ -25,8 +25,6 @@ from raftkafka.model.errors import RaftKafkaError
 from tests.compatibility.readers import modules
 
 PACKAGES: Final = ("raftkafka.client", "raftkafka.tasks", "raftkafka.testing")
-_INTERNAL: Final = "raftkafka.client.source."
-"""The Kafka client of links and `rk capture`. No public class raises its exceptions."""
 _DOCUMENTED: Final = {
     "OpenTelemetryTracer": "raftkafka.adapters.tracing",
     "TracedProducer": "raftkafka.client.tracing",
@@ -119,8 +117,6 @@ def reachable() -> dict[str, Any]:
     ]
     waiting += [(name, getattr(import_module(home), name)) for name, home in _DOCUMENTED.items()]
     for module in [each for package in PACKAGES for each in modules.below(package)]:
-        if module.__name__.startswith(_INTERNAL):
-            continue
         things = [(name, getattr(module, name)) for name in sorted(modules.defined(module))]
         waiting += [(name, thing) for name, thing in things if _kind(thing) == "exception"]
     while waiting:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.compiled.sources import RUNTIME, SOURCES, STAMP
+from raftkafka.model.compiled.sources import RUNTIME, SOURCES, STAMP
 from tests.deployment.containers.clients import consume, produce
 from tests.deployment.containers.engine import PATIENCE_S
 from tests.support.waiting import wait_until

@@ -8,7 +8,7 @@
 #define getauxval(type) (getauxval(type) & ~HWCAP_CRC32)
 #endif
 
-#include "compiled/crc32c.h"
+#include "model/compiled/crc32c.h"
 
 int main(int count, char **arguments)
 {

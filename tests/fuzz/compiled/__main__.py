@@ -17,7 +17,7 @@ from pathlib import Path
 from random import Random
 from typing import Final
 
-from raftkafka.compiled.sources import SOURCES
+from raftkafka.model.compiled.sources import SOURCES
 from tests.fuzz.compiled.mutating import Branches, mutated
 from tests.fuzz.compiled.sides import Sides
 from tests.fuzz.sanitized import building

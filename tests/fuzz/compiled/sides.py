@@ -14,7 +14,7 @@ from itertools import count
 from types import ModuleType
 from typing import Final
 
-from raftkafka.compiled.loader import obstacle
+from raftkafka.model.compiled.loader import obstacle
 from tests.fuzz.compiled.inputs import plain
 
 _HANG_S: Final = 60

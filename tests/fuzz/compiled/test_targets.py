@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from raftkafka.compiled.status import MODULES
+from raftkafka.model.compiled.status import MODULES
 from tests.fuzz.compiled.__main__ import TARGETS
 from tests.fuzz.compiled.sides import target_of
 from tests.support.paths import ROOT
@@ -40,7 +40,7 @@ the streams of the simulator cut at every byte.
 """
 FAULTY = """
 import ctypes
-from raftkafka.compiled.loader import obstacle
+from raftkafka.model.compiled.loader import obstacle
 def seeds():
     return [b"seed"]
 def run(content):

@@ -12,7 +12,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Final
 
-from raftkafka.compiled import loader, sources
+from raftkafka.model.compiled import loader, sources
 from tests.support.paths import ROOT
 
 MODULES: Final = (sources.RUNTIME, *sources.SOURCES)
@@ -59,7 +59,7 @@ def _modules() -> dict[str, str]:
 def _module(name: str, c_file: bytes) -> str:
     """An earlier build is used again unless the C, a header or an option has changed."""
     options = [*_FLAGS, "-shared", "-fPIC", f"-I{ROOT}", f"-I{sysconfig.get_path('include')}"]
-    headers = [path.read_bytes() for path in sorted(ROOT.glob("raftkafka/compiled/*.h"))]
+    headers = [path.read_bytes() for path in sorted(ROOT.glob("raftkafka/model/compiled/*.h"))]
     path = _CACHE / f"{name}-{sha256(b''.join([c_file, *headers, repr(options).encode()])).hexdigest()[:16]}.so"
     if not path.exists():
         _CACHE.mkdir(parents=True, exist_ok=True)

@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1_800)]  # the first test bu
 
 NODE = """
 import importlib, subprocess, sys
-from raftkafka.compiled.sources import SOURCES
+from raftkafka.model.compiled.sources import SOURCES
 from raftkafka.testing import BlockingCluster
 list(map(importlib.import_module, SOURCES))
 lines = b"".join([b"%d\\n" % number * 10 for number in range(5_000)])

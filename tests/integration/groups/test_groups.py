@@ -16,7 +16,6 @@ from raftkafka.client.connection.connection import (
     ConnectionFailedError,
     RequestTimedOutError,
 )
-from raftkafka.group.consumer_protocol import Subscription, encode_subscription
 from raftkafka.model.api.committed_offsets import (
     OffsetCommit,
     OffsetCommitPartition,
@@ -35,6 +34,7 @@ from raftkafka.model.api.group_members import (
 )
 from raftkafka.model.api.groups import DeleteGroups, DescribeGroups, FindCoordinator, ListGroups
 from raftkafka.model.api.topics import CreateTopics, NewTopic
+from raftkafka.model.consumer_protocol import Subscription, encode_subscription
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import GenerationId, GroupId, MemberId, Offset, PartitionIndex
 from tests.support.waiting import eventually

@@ -7,8 +7,8 @@ from urllib.request import urlopen
 
 import pytest
 
-from raftkafka.compiled.loader import obstacle
-from raftkafka.compiled.status import MODULES
+from raftkafka.model.compiled.loader import obstacle
+from raftkafka.model.compiled.status import MODULES
 from raftkafka.operations.local.layout import HOST
 from tests.support.rk import rk_output
 from tests.support.waiting import eventually
@@ -16,7 +16,7 @@ from tests.support.waiting import eventually
 pytestmark = [pytest.mark.timeout(240), pytest.mark.skipif(obstacle() is not None, reason="this run is uncompiled")]
 
 SWITCHED_OFF = "import os; os.environ['RAFTKAFKA_COMPILED'] = '0'"
-NOT_BUILT = "import sys; sys.modules['raftkafka.compiled._stamp'] = None"
+NOT_BUILT = "import sys; sys.modules['raftkafka.model.compiled._stamp'] = None"
 
 
 async def start(cluster, directory, preludes):

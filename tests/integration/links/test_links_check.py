@@ -7,10 +7,10 @@ from contextlib import AsyncExitStack
 
 import pytest
 
+from raftkafka.adapters.source.cluster import OtherCluster
+from raftkafka.adapters.source.connection import BrokerConnection
 from raftkafka.broker.links.controller.survey import promotion, steps
 from raftkafka.client import Admin, Producer, TopicPartition
-from raftkafka.client.source.cluster import OtherCluster
-from raftkafka.client.source.connection import BrokerConnection
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.testing import Cluster

@@ -7,9 +7,9 @@ import contextlib
 
 import pytest
 
+from raftkafka.adapters.source.connection import BrokerConnection, Options
 from raftkafka.client.connection.address import Address
 from raftkafka.client.connection.security import client_security
-from raftkafka.client.source.connection import BrokerConnection, Options
 from raftkafka.wire.kafka import client as wire
 from tests.support.clusters import Cluster
 from tests.support.nodes.security import SECURE

@@ -14,6 +14,8 @@ import pytest
 
 from raftkafka import __version__
 from raftkafka.adapters.oauth import TokenCheck
+from raftkafka.adapters.source.cluster import OtherCluster
+from raftkafka.adapters.source.connection import Options
 from raftkafka.client import http_failures
 from raftkafka.client.connection.address import parse_bootstrap
 from raftkafka.client.connection.connection import Connection
@@ -22,8 +24,6 @@ from raftkafka.client.connection.security import ClientSecurity
 from raftkafka.client.connection.tokens import Issuer
 from raftkafka.client.http_request import send
 from raftkafka.client.http_retries import ATTEMPTS_MAX, REFUSAL_BACKOFF
-from raftkafka.client.source.cluster import OtherCluster
-from raftkafka.client.source.connection import Options
 from raftkafka.model.api.links import SourceTokens
 from raftkafka.model.errors import ErrorCode, LoginUndecidedError, RaftKafkaError
 from raftkafka.schemas.client import RegistryClient

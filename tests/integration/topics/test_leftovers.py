@@ -25,7 +25,6 @@ PACKAGES = (
     "broker.groups",
     "broker.partitions",
     "storage",
-    "replica",
     "broker.shares",
     "broker.transactions",
     "group",

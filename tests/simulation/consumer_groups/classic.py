@@ -10,8 +10,8 @@ from math import inf
 from random import Random
 from typing import Any, Final
 
-from raftkafka.group import consumer_protocol
 from raftkafka.group.consumer.membership import ConsumerMembership
+from raftkafka.model import consumer_protocol
 from raftkafka.model.api.group_members import (
     Heartbeat,
     JoinGroup,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from raftkafka.group.consumer_protocol import Subscription, encode_subscription
+from raftkafka.model.consumer_protocol import Subscription, encode_subscription
 from raftkafka.share import snapshot
 from tests.simulation.extremes.story import batch, new_topic, offsets, story
 from tests.simulation.extremes.values import INTEGERS

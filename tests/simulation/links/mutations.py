@@ -15,7 +15,7 @@ from raftkafka.broker.links.leader.transactions_in_gaps import Sightings
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.api.links import MirrorState
 from raftkafka.record.header import iter_headers
-from raftkafka.replica.producers import ProducerTable
+from raftkafka.storage.replica.producers import ProducerTable
 from tests.simulation.detection import Bug, Hunts
 from tests.simulation.links.scenario import SCENARIO
 from tests.simulation.mutations import _replaced

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from raftkafka.model.refused_batches import RefusedBatches
-from raftkafka.replica.producers import ProducerTable
+from raftkafka.storage.replica.producers import ProducerTable
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.mutations import _replaced
 from tests.simulation.pipelines.scenario import SCENARIO

@@ -10,8 +10,8 @@ from random import Random
 from typing import Any, Final
 from unittest.mock import patch
 
-from raftkafka.client.source.connection import _THROTTLE_S_MAX
-from raftkafka.client.source.fetching import SessionStream
+from raftkafka.adapters.source.connection import _THROTTLE_S_MAX
+from raftkafka.adapters.source.fetching import SessionStream
 from tests.simulation.links.sites import insist
 from tests.simulation.standby.checks import CALM_S, STILL_S
 from tests.simulation.standby.load import Load

@@ -23,8 +23,8 @@ from raftkafka.listeners.clients.driver.round import Round, Step
 from raftkafka.listeners.clients.exchange import Exchange
 from raftkafka.listeners.clients.responses import ResponseQueue
 from raftkafka.model.context import Granted
-from raftkafka.replica.waiters import FetchWaiters
 from raftkafka.storage.read.runs import RunCheck
+from raftkafka.storage.replica.waiters import FetchWaiters
 
 
 class Bug(NamedTuple):

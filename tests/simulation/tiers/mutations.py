@@ -14,10 +14,10 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.tiering.remote_tier import ObjectStoreTier
 from raftkafka.model.errors import ApiError
 from raftkafka.ports.object_store import StoreError
-from raftkafka.replica.aborted import AbortedTransactions
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.cleanup import local_retention as tiered
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
+from raftkafka.storage.replica.aborted import AbortedTransactions
+from raftkafka.storage.replica.producers import ProducerTable
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.mutations import _replaced
 from tests.simulation.tiers.archive import UNCLEAN_EVERY

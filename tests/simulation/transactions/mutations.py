@@ -19,8 +19,8 @@ from raftkafka.group.offsets import CommittedOffsets
 from raftkafka.model.api.transactions import WriteTxnMarkers
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.peer import PeerUnavailableError
-from raftkafka.replica.aborted import AbortedTransactions
-from raftkafka.replica.sequences import Sequences
+from raftkafka.storage.replica.aborted import AbortedTransactions
+from raftkafka.storage.replica.sequences import Sequences
 from raftkafka.transaction import decide
 from raftkafka.transaction.transaction import TransactionState
 from tests.simulation.detection import Bug, Hunts

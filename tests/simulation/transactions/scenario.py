@@ -20,11 +20,11 @@ from raftkafka.model.topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_records
 from raftkafka.record.markers import read_marker
-from raftkafka.replica.aborted import AbortedTransactions
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.settings.values import GroupSettings, LogSettings, ReplicaSettings, TransactionSettings
 from raftkafka.storage.batches import shape_at
 from raftkafka.storage.producers.state import note_batch
+from raftkafka.storage.replica.aborted import AbortedTransactions
+from raftkafka.storage.replica.producers import ProducerTable
 from tests.simulation import kafka_protocol
 from tests.simulation.health import unsettled
 from tests.simulation.moves import Moves, Reassignments

@@ -8,9 +8,9 @@ from raftkafka.broker.transactions.timeouts import Deadlines
 from raftkafka.group.live_topics import LiveTopics
 from raftkafka.group.offsets import CommittedOffsets
 from raftkafka.record import rewrite
-from raftkafka.replica.catching_up import CatchingUp
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.cleanup import compaction
+from raftkafka.storage.replica.catching_up import CatchingUp
+from raftkafka.storage.replica.producers import ProducerTable
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.mutations import _replaced
 from tests.simulation.weeks import checks

@@ -7,9 +7,9 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 from raftkafka.client import Admin, TopicPartition
 from raftkafka.client.connection import Connection
-from raftkafka.group.consumer_protocol import Subscription, encode_subscription
 from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeat
 from raftkafka.model.api.group_members import JoinGroup, JoinGroupProtocol
+from raftkafka.model.consumer_protocol import Subscription, encode_subscription
 from tests.support.waiting import PATIENCE_S
 
 LONG_SESSIONS = {"group.consumer.session.timeout.ms": "600000"}

@@ -26,8 +26,8 @@ from raftkafka.model.errors import CorruptionError, ErrorCode, StorageError
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.record.build import encode_values
-from raftkafka.replica.uncommitted import Backlog
 from raftkafka.settings.values import FlushPolicy
+from raftkafka.storage.replica.uncommitted import Backlog
 from tests.support.partitions.logs import Logs
 from tests.support.partitions.random_batches import NOW_MS
 from tests.support.partitions.random_batches import state as state_of_log

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from raftkafka.record.build import encode_records
 from raftkafka.record.compression import compress
 from raftkafka.record.header import CRC_START, TRANSACTIONAL, set_attributes
-from raftkafka.replica.producer_entry import SEQUENCE_MAX
+from raftkafka.storage.replica.producer_entry import SEQUENCE_MAX
 
 NOW_MS = 1_000
 CONFIGS = st.fixed_dictionaries(

@@ -9,7 +9,7 @@ import threading
 import pytest
 
 from raftkafka.adapters.disk import os_disk, run_reading, sync_threads
-from raftkafka.compiled import system
+from raftkafka.model.compiled import system
 from tests.support.device_sync import uncompiled_device_sync
 from tests.support.waiting import eventually
 

@@ -13,8 +13,8 @@ from raftkafka.model.errors import NoDescriptorError, StorageError
 from raftkafka.model.file_region import FileRegion
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import read_header
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.read import runs
+from raftkafka.storage.replica.epochs import EpochHistory
 
 
 @pytest.fixture

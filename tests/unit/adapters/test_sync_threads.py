@@ -17,7 +17,7 @@ import pytest
 from raftkafka.adapters.disk import sync_queue, sync_threads
 from raftkafka.adapters.disk.sync_threads import SyncThreads, ThreadWork
 from raftkafka.adapters.workers.threads import Workers
-from raftkafka.compiled import system
+from raftkafka.model.compiled import system
 from raftkafka.model.errors import SyncFailedError, UnreadableError
 from tests.support.device_sync import uncompiled_device_sync
 from tests.support.forks import in_child

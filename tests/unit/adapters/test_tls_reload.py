@@ -9,12 +9,12 @@ from dataclasses import replace
 
 import pytest
 
+from raftkafka.adapters.sockets.handshakes import Handshakes
+from raftkafka.adapters.sockets.server import listen
 from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.client.connection.tls import client_context
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.settings.tls import ClientAuth, StoreSettings, TlsSettings
-from raftkafka.sockets.handshakes import Handshakes
-from raftkafka.sockets.server import listen
 from tests.support.security.certificates import certify, peer_of, shake
 
 KEPT, REMOVED = certify("kept"), certify("removed")
@@ -79,7 +79,7 @@ async def test_a_session_does_not_outlive_its_certificate(visit, monkeypatch):
     context = client_context(CLIENT)
     session, _ = await visit(context)
     monkeypatch.setattr(
-        "raftkafka.sockets.handshakes.time", lambda: ALICE.certificate.not_valid_after_utc.timestamp() + 1
+        "raftkafka.adapters.sockets.handshakes.time", lambda: ALICE.certificate.not_valid_after_utc.timestamp() + 1
     )
     assert await visit(context, session) is None
 

@@ -18,7 +18,7 @@ from raftkafka.model.api.producers import InitProducerId, InitProducerIdResponse
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.header import crc_ok, iter_headers, stamp
 from raftkafka.record.iterate import decode_records
-from raftkafka.replica.producers import ProducerTable
+from raftkafka.storage.replica.producers import ProducerTable
 from tests.support.plugins.loops import defer, pytest_asyncio_loop_factories  # noqa: F401 - a hook
 
 

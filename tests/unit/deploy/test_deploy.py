@@ -246,7 +246,7 @@ def test_an_interpreter_that_fits_is_found_behind_those_that_do_not(tmp_path: Pa
 
 @pytest.mark.parametrize(
     ("name", "minor"),
-    [("deploy/agent.py", 7), ("setup.py", 8), ("raftkafka/__init__.py", 8), ("raftkafka/compiled/sources.py", 8)],
+    [("deploy/agent.py", 7), ("setup.py", 8), ("raftkafka/__init__.py", 8), ("raftkafka/model/compiled/sources.py", 8)],
 )
 def test_files_that_an_old_python_reads_have_no_new_syntax(name: str, minor: int) -> None:
     """The agent also runs on Prometheus's host. pip reads the others before it says which Python is needed."""

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from raftkafka.group.classic import joining
 from raftkafka.group.classic.membership import ClassicMembership
-from raftkafka.group.consumer_protocol import Subscription, encode_subscription
 from raftkafka.group.effects import Answer, Client, GroupLimits, Now, Store, Ticket
 from raftkafka.group.records import StoredGroup
 from raftkafka.model.api.group_members import JoinGroup, JoinGroupProtocol, SyncGroup, SyncGroupAssignment
+from raftkafka.model.consumer_protocol import Subscription, encode_subscription
 from raftkafka.model.errors import ErrorCode
 
 LIMITS = GroupLimits(initial_rebalance_delay_ms=3_000)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from raftkafka.group.consumer_protocol import is_sticky_hint
+from raftkafka.model.consumer_protocol import is_sticky_hint
 
 PARTITIONS, GENERATION = "00000001 0001 74 00000001 00000000", "00000007"
 

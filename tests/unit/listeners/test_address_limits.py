@@ -8,6 +8,7 @@ import socket
 
 import pytest
 
+from raftkafka.adapters.sockets.budget import SocketBudget
 from raftkafka.listeners import address_overrides
 from raftkafka.listeners.address_overrides import AddressOverrides
 from raftkafka.listeners.admission import Admission, Census
@@ -15,7 +16,6 @@ from raftkafka.listeners.listening_socket import ListeningSocket
 from raftkafka.model.errors import StartupError
 from raftkafka.settings.address_limits import address_limits
 from raftkafka.settings.values import Listener, NetworkSettings
-from raftkafka.sockets.budget import SocketBudget
 from tests.support.waiting import eventually
 
 

@@ -6,6 +6,7 @@ import socket
 
 import pytest
 
+from raftkafka.adapters.sockets.budget import RESERVE_MIN
 from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.client.connection.connection import Connection, ConnectionClosedError, NodeCredentials
 from raftkafka.listeners.admission import CANDIDATES_MAX
@@ -15,7 +16,6 @@ from raftkafka.listeners.http.server import HttpServer
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.settings.tls import TlsSettings
 from raftkafka.settings.values import Listener
-from raftkafka.sockets.budget import RESERVE_MIN
 from tests.support.security.certificates import certify
 from tests.support.waiting import eventually
 from tests.unit.listeners.requests import connect, metadata

@@ -20,8 +20,8 @@ from raftkafka.settings.tls import TlsSettings
 from raftkafka.wire.session import PREFACE, ClientSession
 from tests.support.security.certificates import certify
 from tests.support.waiting import eventually
+from tests.unit.adapters.sockets.blocking_client import PATIENCE_S, dial, read
 from tests.unit.listeners.requests import TOPIC, metadata, produce, produced
-from tests.unit.sockets.blocking_client import PATIENCE_S, dial, read
 
 pytestmark = pytest.mark.long
 

@@ -9,6 +9,8 @@ from unittest.mock import Mock
 
 import pytest
 
+from raftkafka.adapters.sockets import handshakes
+from raftkafka.adapters.sockets.budget import SocketBudget
 from raftkafka.adapters.tls.listener import ListenerTls
 from raftkafka.client.connection.connection import (
     Connection,
@@ -27,8 +29,6 @@ from raftkafka.model.errors import RaftKafkaError
 from raftkafka.settings.address_limits import address_limits
 from raftkafka.settings.tls import TlsSettings
 from raftkafka.settings.values import NetworkSettings
-from raftkafka.sockets import handshakes
-from raftkafka.sockets.budget import SocketBudget
 from raftkafka.wire.node_auth import Acting, tls_mark
 from tests.support.security.certificates import certify
 from tests.support.waiting import eventually

@@ -1,7 +1,7 @@
 """I4 under any sequence of starts, losses and ISR changes: every eligible replica has every committed record.
 
 Unlike the image, the model knows how many of the committed records each disk really has. Its leader commits as
-`replica.leader` does, using a view of the partition that may be older than the image, and its own
+`storage.replica.leader` does, using a view of the partition that may be older than the image, and its own
 `min.insync.replicas`, which may differ from the controller's.
 """
 

@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftkafka.replica.aborted import Aborted, AbortedTransactions
 from raftkafka.storage.producers import abort_index
+from raftkafka.storage.replica.aborted import Aborted, AbortedTransactions
 
 OFFSETS = st.integers(0, 60)
 
@@ -13,7 +13,7 @@ OFFSETS = st.integers(0, 60)
 @pytest.fixture(autouse=True, scope="module")
 def few_rows():
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("raftkafka.replica.aborted.LONG_ROWS", 2)
+        patch.setattr("raftkafka.storage.replica.aborted.LONG_ROWS", 2)
         yield
 
 

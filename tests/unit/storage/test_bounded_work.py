@@ -9,8 +9,6 @@ from raftkafka.model.slices import PAUSE
 from raftkafka.record.build import encode_records, encode_values
 from raftkafka.record.header import TRANSACTIONAL, set_attributes, stamp
 from raftkafka.record.markers import Marker
-from raftkafka.replica import producers
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.settings.values import LogSettings
 from raftkafka.storage.config import INDEX_BYTES_MAX, log_config
 from raftkafka.storage.log import LogChangedError
@@ -18,6 +16,8 @@ from raftkafka.storage.producers import abort_index
 from raftkafka.storage.producers import replay as producer_replay
 from raftkafka.storage.read import lookup
 from raftkafka.storage.recovery import scan, unknown_end
+from raftkafka.storage.replica import producers
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.segment import index_entries
 from tests.support.partitions.cleaning import Workers
 from tests.support.simulated.disk import SimFile

@@ -9,10 +9,10 @@ from hypothesis import strategies as st
 
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.header import iter_headers, stamp
-from raftkafka.replica.producer_entry import SEQUENCE_MAX
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.producers.state import decode, encode, snapshot_offsets
+from raftkafka.storage.replica.producer_entry import SEQUENCE_MAX
+from raftkafka.storage.replica.producers import ProducerTable
 from tests.support.example_counts import examples
 from tests.unit.storage.producer_batches import append, produced
 

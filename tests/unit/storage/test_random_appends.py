@@ -13,11 +13,11 @@ from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.model.errors import ApiError, CorruptionError, StorageError
 from raftkafka.record.header import stamp
 from raftkafka.record.markers import Marker, encode_marker
-from raftkafka.replica.epochs import EpochHistory
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import content_ok, walk
 from raftkafka.storage.directory import checkpoint
 from raftkafka.storage.producers.state import note_batch
+from raftkafka.storage.replica.epochs import EpochHistory
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.segment.segment import base_offsets
 from tests.support.example_counts import examples
 from tests.support.partitions.random_batches import CONFIGS, NOW_MS, damage, random_batch, state

@@ -17,8 +17,8 @@ from hypothesis import strategies as st
 
 from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.disk.run_loop import StretchRead, read_all
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.read.runs import DAMAGED, RunCheck, rules_of, run_in
+from raftkafka.storage.replica.epochs import EpochHistory
 from tests.support.example_counts import examples
 
 PIECE_BYTES = 256 << 10

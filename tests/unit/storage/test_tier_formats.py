@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 
 from raftkafka.model.errors import CorruptionError, InvariantViolationError
 from raftkafka.model.ids import TopicIdPartition
-from raftkafka.replica.aborted import ROW, Aborted
-from raftkafka.replica.epochs import EpochHistory
+from raftkafka.storage.replica.aborted import ROW, Aborted
+from raftkafka.storage.replica.epochs import EpochHistory
 from raftkafka.storage.tier import blocks, formats, names
 from raftkafka.storage.tier.formats import Block, Entry, Manifest
 

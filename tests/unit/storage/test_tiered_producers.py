@@ -5,8 +5,8 @@ import pytest
 from raftkafka.broker.partitions.head_rules import may_follow
 from raftkafka.model.errors import DiskFullError, StorageError
 from raftkafka.model.tiers import Head
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.producers.state import ProducerState
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.segment.segments import Segments
 from tests.unit.storage.producer_batches import append
 from tests.unit.storage.trusted_store import trust_the_store

@@ -9,10 +9,10 @@ import pytest
 from raftkafka.record.build import encode_records, encode_values
 from raftkafka.record.header import CONTROL, TRANSACTIONAL, iter_headers, set_attributes
 from raftkafka.record.markers import Marker, encode_marker, read_marker
-from raftkafka.replica.aborted import AbortedTransactions
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import shape_at
 from raftkafka.storage.producers.state import ProducerState, note_batch
+from raftkafka.storage.replica.aborted import AbortedTransactions
+from raftkafka.storage.replica.producers import ProducerTable
 
 
 @pytest.mark.parametrize("commits", [True, False])

@@ -18,8 +18,9 @@ LIST = """
 SOURCES = ["raftkafka.base", "raftkafka.other", "raftkafka.user"]
 """
 FILES = {
-    "__init__.py": "from raftkafka.compiled import loader\nloader.choose()\n",
-    "compiled/__init__.py": "",
+    "__init__.py": "from raftkafka.model.compiled import loader\nloader.choose()\n",
+    "model/__init__.py": "",
+    "model/compiled/__init__.py": "",
     "base.py": "def number():\n    return 1\n",
     "base.pxd": "cpdef int number()\n",
     "user.py": "from raftkafka import base\ndef number():\n    return base.number() + 1\n",
@@ -29,7 +30,7 @@ FILES = {
 }
 REPORT = """
 from raftkafka import base, other, user
-from raftkafka.compiled.loader import obstacle
+from raftkafka.model.compiled.loader import obstacle
 print([each.number() for each in (base, user, other)], {each.__file__[-2:] for each in (base, user, other)}, obstacle())
 """
 COMPILED = "[1, 2, 3] {'so'} None"
@@ -67,12 +68,12 @@ class Project:
 @pytest.fixture(scope="module")
 def built(tmp_path_factory):
     project = Project(tmp_path_factory.mktemp("built"))
-    (project.package / "compiled").mkdir(parents=True)
+    (project.package / "model/compiled").mkdir(parents=True)
     for name, text in FILES.items():
         (project.package / name).write_text(text)
-    for name in ("setup.py", "raftkafka/compiled/loader.py", "raftkafka/compiled/sources.py"):
+    for name in ("setup.py", "raftkafka/model/compiled/loader.py", "raftkafka/model/compiled/sources.py"):
         shutil.copy(ROOT / name, project.root / name)
-    with (project.package / "compiled/sources.py").open("a") as file:
+    with (project.package / "model/compiled/sources.py").open("a") as file:
         file.write(LIST)
     assert project.build() == {"base", "user", "other", "_cython", "stamp"}
     return project
@@ -115,7 +116,7 @@ def test_other_directives_and_another_cython_translate_everything_again(project,
 
 
 def test_a_module_that_has_left_the_list_runs_its_source(project):
-    project.edit("compiled/sources.py", '"raftkafka.other", ', "")
+    project.edit("model/compiled/sources.py", '"raftkafka.other", ', "")
     project.edit("other.py", "3", "4")
     assert project.report().startswith("[1, 2, 4] {'py'}")
     project.build()
@@ -123,7 +124,7 @@ def test_a_module_that_has_left_the_list_runs_its_source(project):
     assert not list(project.package.glob("other.*.so"))
 
 
-@pytest.mark.parametrize("pattern", ["user.*.so", "compiled/_cython.*.so", "compiled/_stamp.*.so"])
+@pytest.mark.parametrize("pattern", ["user.*.so", "model/compiled/_cython.*.so", "model/compiled/_stamp.*.so"])
 def test_a_damaged_module_is_named_and_none_is_used(project, pattern):
     [module] = project.package.glob(pattern)
     module.write_text("no library")
@@ -153,7 +154,7 @@ def test_nothing_is_translated_without_the_tools(project, variables):
 
 
 def test_another_interpreter_builds_nothing(project):
-    project.edit("compiled/sources.py", "(3, 15)", "(3, 14)")
+    project.edit("model/compiled/sources.py", "(3, 15)", "(3, 14)")
     project.build()
     assert project.built_files() == []
     assert "{'py'} this interpreter is not supported" in project.report()
@@ -163,7 +164,7 @@ def test_a_host_of_another_kind_compiles_the_generated_c(project):
     shutil.rmtree(project.root / "build")
     for module in project.package.rglob("*.so"):
         module.rename(module.with_name(module.name.replace("cpython", "other")))
-    project.edit("compiled/sources.py", "-O2", "-O0")
+    project.edit("model/compiled/sources.py", "-O2", "-O0")
     assert NOT_BUILT in project.report()
     done = project.run(ROOT / "deploy/bundle/compiling.py")
     assert (done.returncode, done.stdout) == (0, "compiling 5 modules\n"), done.stderr

@@ -18,7 +18,7 @@ BUILD_INPUTS = (
     "pyproject.toml",
     "setup.py",
     "raftkafka/__init__.py",
-    "raftkafka/compiled/sources.py",
+    "raftkafka/model/compiled/sources.py",
     "raftkafka/a/b.py",
     "raftkafka/a/b.pxd",
     "raftkafka/a/b/c/deep.h",

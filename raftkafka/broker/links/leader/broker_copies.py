@@ -15,8 +15,8 @@ from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.links.leader.partition_copy import Copy
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.source import Received, TopicPartitionTuple
-from raftkafka.replica.read_size import ReadSize
-from raftkafka.replica.throttle import Throttle
+from raftkafka.storage.replica.read_size import ReadSize
+from raftkafka.storage.replica.throttle import Throttle
 
 RESPONSE_BYTES_MAX: Final = 8 << 20
 WAIT_S: Final = 0.5

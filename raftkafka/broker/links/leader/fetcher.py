@@ -29,8 +29,8 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced
 from raftkafka.ports.source import FetchStream, Received, TopicPartitionTuple
-from raftkafka.replica.read_size import CONSUMER_BYTES, ReadSize
-from raftkafka.replica.throttle import Throttle
+from raftkafka.storage.replica.read_size import CONSUMER_BYTES, ReadSize
+from raftkafka.storage.replica.throttle import Throttle
 
 GROW_WITHIN_S: Final = 1.0
 """Responses grow as long as they arrive within this time, so a slow network does not time out."""

@@ -30,7 +30,7 @@ from raftkafka.model.ids import NO_TOPIC_ID
 from raftkafka.model.slices import sliced
 from raftkafka.ports.source import SourceCluster, TopicPartitionTuple
 from raftkafka.record.header import read_header
-from raftkafka.replica.throttle import Throttle
+from raftkafka.storage.replica.throttle import Throttle
 
 _log = logging.getLogger("raftkafka.links")
 

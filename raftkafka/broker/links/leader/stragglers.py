@@ -21,8 +21,8 @@ from raftkafka.model.backoff import Backoff
 from raftkafka.model.errors import ApiError
 from raftkafka.model.slices import sliced
 from raftkafka.ports.source import FetchStream, Received, TopicPartitionTuple
-from raftkafka.replica.read_size import CONSUMER_BYTES
-from raftkafka.replica.throttle import Throttle
+from raftkafka.storage.replica.read_size import CONSUMER_BYTES
+from raftkafka.storage.replica.throttle import Throttle
 
 AT_ONCE: Final = 200
 """The partitions of one request, if none of them has failed yet."""

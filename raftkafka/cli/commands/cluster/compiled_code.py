@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from raftkafka.compiled.status import summary
+from raftkafka.model.compiled.status import summary
 from raftkafka.operations.terminal.output import line
 
 if TYPE_CHECKING:

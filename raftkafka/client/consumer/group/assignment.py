@@ -37,8 +37,8 @@ from raftkafka.client.consumer.group.start_offsets import Starts
 from raftkafka.client.consumer.group.topics import Interest
 from raftkafka.client.outputs import Outputs
 from raftkafka.client.types import TopicPartition
-from raftkafka.group.consumer_protocol import Subscription, decode_assignment, encode_subscription
 from raftkafka.model.api.group_members import JoinGroupProtocol
+from raftkafka.model.consumer_protocol import Subscription, decode_assignment, encode_subscription
 from raftkafka.model.errors import ProtocolError
 from raftkafka.model.ids import NO_GENERATION, GenerationId, PartitionIndex
 

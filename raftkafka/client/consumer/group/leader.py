@@ -10,8 +10,8 @@ from raftkafka.client.connection.router import Router
 from raftkafka.client.consumer.group.assignors import Assignor, Member
 from raftkafka.client.consumer.group.assignors.values import PartitionCounts, ReplicaRacks
 from raftkafka.client.types import TopicPartition
-from raftkafka.group.consumer_protocol import Assignment, decode_subscription, encode_assignment
 from raftkafka.model.api.group_members import JoinGroupResponse
+from raftkafka.model.consumer_protocol import Assignment, decode_subscription, encode_assignment
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError
 from raftkafka.model.ids import MemberId, NodeId, PartitionIndex
 

@@ -14,7 +14,6 @@ from typing import Final, NamedTuple
 from raftkafka.client.consumer.group.coordinator import JOIN_PURPOSE, LATER, Coordinator
 from raftkafka.client.consumer.group.errors import FencedInstanceIdError
 from raftkafka.client.consumer.group.settings import GroupSettings
-from raftkafka.group.consumer_protocol import PROTOCOL_TYPE
 from raftkafka.model.api import Request
 from raftkafka.model.api import group_members as api
 from raftkafka.model.api.consumer_groups import (
@@ -23,6 +22,7 @@ from raftkafka.model.api.consumer_groups import (
     ConsumerGroupHeartbeat,
     ConsumerGroupHeartbeatResponse,
 )
+from raftkafka.model.consumer_protocol import PROTOCOL_TYPE
 from raftkafka.model.errors import ApiError, ErrorCode, ProtocolError, RaftKafkaError
 from raftkafka.model.ids import NO_GENERATION, NO_MEMBER, GenerationId, MemberId
 

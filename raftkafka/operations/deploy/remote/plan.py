@@ -6,7 +6,7 @@ import json
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
-from raftkafka.compiled import loader
+from raftkafka.model.compiled import loader
 from raftkafka.model.frozen import frozen
 from raftkafka.operations.deploy.cluster import Node
 from raftkafka.operations.deploy.directory import Update

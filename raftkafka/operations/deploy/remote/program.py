@@ -21,9 +21,9 @@ from typing import Final
 
 import raftkafka
 from raftkafka._input_files import BULK, read_bounded
-from raftkafka.compiled import loader
-from raftkafka.compiled.sources import GENERATED, RUNTIME, SOURCES, STAMP
 from raftkafka.console import runbooks
+from raftkafka.model.compiled import loader
+from raftkafka.model.compiled.sources import GENERATED, RUNTIME, SOURCES, STAMP
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.operations.deploy import packaged
 

@@ -16,7 +16,7 @@ from raftkafka.model.api.backup_steps import CutStep, SavedLog, SaveLogsResponse
 from raftkafka.model.api.tiers import DescribeTiersResponse
 from raftkafka.model.encoding.fields import INT64_MAX
 from raftkafka.model.errors import ErrorCode
-from raftkafka.replica.epochs import EpochHistory
+from raftkafka.storage.replica.epochs import EpochHistory
 from raftkafka.storage.tier import formats
 from raftkafka.storage.tier.names import directory_of
 from tests.unit.broker.backup.controlled import OWN, refusal

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from raftkafka.adapters.sockets.server import BACKLOG
 from raftkafka.broker.configs.view import ConfigView, TopicConfigs
 from raftkafka.broker.fetch.request import RESPONSE_MAX_BYTES
 from raftkafka.client.admin.throttles import BROKER_THROTTLES, FOLLOWERS, LEADERS
@@ -20,7 +21,6 @@ from raftkafka.settings.keys import BY_NAME
 from raftkafka.settings.load import load
 from raftkafka.settings.topics import TOPIC_CONFIGS
 from raftkafka.settings.values import Settings
-from raftkafka.sockets.server import BACKLOG
 from raftkafka.wire.kafka.topics import PARTITIONS_MAX
 
 FILE = """\

@@ -12,7 +12,7 @@ from raftkafka.group.records import encode_checked
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.slices import PAUSE, unpaused
 from raftkafka.record.iterate import decode_pairs
-from raftkafka.replica.waiters import CommitQueue
+from raftkafka.storage.replica.waiters import CommitQueue
 
 
 async def settled():

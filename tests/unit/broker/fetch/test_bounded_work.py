@@ -13,7 +13,7 @@ from raftkafka.broker.turns import in_slices
 from raftkafka.model import slices
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import PAUSE
-from raftkafka.replica.rounds import ITEMS_PER_S, STEP_S, Rounds
+from raftkafka.storage.replica.rounds import ITEMS_PER_S, STEP_S, Rounds
 from tests.unit.broker.fetch.asker import Asker, names
 
 

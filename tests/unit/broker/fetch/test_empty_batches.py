@@ -16,8 +16,8 @@ from raftkafka.record.build import encode_records
 from raftkafka.record.header import HEADER_BYTES, iter_headers, read_header, stamp
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.rewrite import emptied
-from raftkafka.replica import append_rules
 from raftkafka.storage.read import runs
+from raftkafka.storage.replica import append_rules
 
 EMPTIED = 12
 

@@ -16,9 +16,9 @@ from raftkafka.record.build import encode_records
 from raftkafka.record.header import HEADER_BYTES, TRANSACTIONAL, iter_headers, read_header, stamp
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.rewrite import emptied, placeholder, rebuild
-from raftkafka.replica import append_rules
 from raftkafka.storage.read import runs
 from raftkafka.storage.read.planned_read import ReadResult
+from raftkafka.storage.replica import append_rules
 from tests.support.example_counts import examples
 
 WAIT_MS = 500

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 from raftkafka.broker.handlers.consumer_groups import ConsumerGroupsHandler
 from raftkafka.broker.turns import in_slices
-from raftkafka.group import consumer_protocol
-from raftkafka.group.consumer_protocol import Assignment, Subscription
 from raftkafka.metadata.commands import CreateTopic, InitializeCluster, TakeOffice
+from raftkafka.model import consumer_protocol
 from raftkafka.model.api.consumer_groups import ConsumerGroupDescribe, ConsumerGroupHeartbeat, TopicPartitions
 from raftkafka.model.api.group_members import Heartbeat, JoinGroup, JoinGroupProtocol, SyncGroup, SyncGroupAssignment
+from raftkafka.model.consumer_protocol import Assignment, Subscription
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.features import SUPPORTED
 from tests.unit.broker.groups.group_broker import CONTEXT, Broker

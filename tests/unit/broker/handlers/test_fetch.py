@@ -12,7 +12,7 @@ from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import CorruptionError, ErrorCode, InvariantViolationError, StorageError
 from raftkafka.model.ids import LeaderEpoch, NodeId, PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.record.header import iter_headers
-from raftkafka.replica.waiters import WAIT_MAX_S
+from raftkafka.storage.replica.waiters import WAIT_MAX_S
 
 
 @pytest.fixture

@@ -29,8 +29,8 @@ from raftkafka.model.slices import PAUSE
 from raftkafka.model.tiers import Head
 from raftkafka.record.build import encode_records, encode_values
 from raftkafka.record.header import GZIP
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.read import lookup
+from raftkafka.storage.replica.epochs import EpochHistory
 
 
 @pytest.fixture

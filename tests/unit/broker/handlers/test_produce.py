@@ -15,7 +15,7 @@ from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.model.slices import FEW_ROWS, PAUSE
 from raftkafka.record.build import encode_values
-from raftkafka.replica.waiters import WAIT_MAX_S
+from raftkafka.storage.replica.waiters import WAIT_MAX_S
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ import pytest
 from raftkafka.broker.handlers import replicas
 from raftkafka.model.api.replicas import FOLDER_SEPARATOR, DescribeReplicas, ReplicasOf
 from raftkafka.model.context import RequestContext
-from raftkafka.replica.epochs import EpochHistory
+from raftkafka.storage.replica.epochs import EpochHistory
 
 TOPIC_ID = bytes(16)
 MANY = [f"/a/t-0.{number}-stray" for number in range(replicas.KEPT_LOGS_MAX + 1)]

@@ -9,11 +9,11 @@ from random import Random
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
+from raftkafka.adapters.source.cluster import OtherCluster
+from raftkafka.adapters.source.connection import Options
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.links.controller.link_controller import LinkController
 from raftkafka.client.connection.address import Address
-from raftkafka.client.source.cluster import OtherCluster
-from raftkafka.client.source.connection import Options
 from raftkafka.metadata.commands import InitializeCluster, SetLink
 from raftkafka.metadata.links import Link
 from raftkafka.model.api.configs import ConfigSource

@@ -6,11 +6,11 @@ import asyncio
 
 import pytest
 
+from raftkafka.adapters.source import brokers
 from raftkafka.broker.links.controller.status.description import UNLISTED, described
 from raftkafka.broker.links.controller.status.standstills import STANDSTILL_S
 from raftkafka.broker.links.controller.survey import promotion, topics
 from raftkafka.broker.links.controller.survey.findings import Findings
-from raftkafka.client.source import brokers
 from raftkafka.model.api.links import DescribeLinks, LinkState
 from raftkafka.model.errors import ErrorCode
 from tests.unit.broker.links.followed import Followed, ScriptedSource, Theirs

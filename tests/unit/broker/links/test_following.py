@@ -6,10 +6,10 @@ import asyncio
 
 import pytest
 
+from raftkafka.adapters.source import brokers
 from raftkafka.broker.jobs.problems import STALL_S
 from raftkafka.broker.links.controller.metadata.topic_configs import KEEPS_ALL
 from raftkafka.broker.links.controller.periodic_duty import PROBLEMS_MAX
-from raftkafka.client.source import brokers
 from raftkafka.model.api.links import LinkState
 from raftkafka.model.errors import ApiError, ErrorCode
 from tests.unit.broker.links.followed import CLOSES, SILENT, USUAL, Followed, ScriptedSource, Theirs

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
+from raftkafka.adapters.source import brokers
 from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.links.controller.link_controller import LinkController
-from raftkafka.client.source import brokers
 from raftkafka.model.api.links import LinkState
 from raftkafka.model.errors import ErrorCode
 from tests.unit.broker.links.followed import CLOSES, SILENT, Followed, ScriptedSource, Theirs

@@ -9,13 +9,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from raftkafka.adapters.source.connection import Options
+from raftkafka.adapters.source.fetching import SessionStream
+from raftkafka.adapters.source.logs import Logs
 from raftkafka.broker.links.leader import standstill, stragglers
 from raftkafka.broker.links.leader.link_copier import LinkCopier
 from raftkafka.broker.links.leader.partition_copy import Copy
 from raftkafka.broker.replication.progress import on_replica_fetch
-from raftkafka.client.source.connection import Options
-from raftkafka.client.source.fetching import SessionStream
-from raftkafka.client.source.logs import Logs
 from raftkafka.metadata.links import Mirror
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NO_TOPIC_ID

@@ -15,8 +15,8 @@ from raftkafka.broker.object_store.objects import Objects
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.tiers import NO_HEAD, Head
 from raftkafka.ports.object_store import BadObjectError, StoreError
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.settings.values import LogSettings
+from raftkafka.storage.replica.epochs import EpochHistory
 from raftkafka.storage.tier import formats, names
 from tests.support.stores.memory_store import PAGE_NAMES, MemoryStore
 

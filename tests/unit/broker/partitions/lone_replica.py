@@ -7,8 +7,8 @@ from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.replication.progress import on_replica_fetch
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.errors import ApiError
-from raftkafka.replica.uncommitted import Backlog
 from raftkafka.settings.values import FlushPolicy
+from raftkafka.storage.replica.uncommitted import Backlog
 from tests.unit.storage.cleanup.scripted import LOGS, NOW_MS, scripted
 
 

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from raftkafka.model.errors import ErrorCode
-from raftkafka.replica.waiters import CommitQueue, FetchWaiters
+from raftkafka.storage.replica.waiters import CommitQueue, FetchWaiters
 
 
 @given(st.lists(st.integers(1, 5), max_size=20), st.lists(st.integers(0, 60), max_size=10))

@@ -7,7 +7,7 @@ from raftkafka.broker.produce.commits import UNKNOWN_OUTCOME, PendingProduces, R
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import NO_EPOCH
 from raftkafka.record.produce_table import ProduceTable
-from raftkafka.replica.waiters import WAIT_MAX_S
+from raftkafka.storage.replica.waiters import WAIT_MAX_S
 from tests.unit.broker.partitions.lone_replica import replica
 
 NONE, NOT_LEADER, TIMED_OUT = ErrorCode.NONE, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT

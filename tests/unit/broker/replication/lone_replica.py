@@ -12,8 +12,8 @@ from raftkafka.broker.replication.progress import on_replica_fetch
 from raftkafka.metadata.image import PartitionState
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import TRANSACTIONAL, set_attributes, stamp
-from raftkafka.replica.uncommitted import Backlog
 from raftkafka.settings.values import FlushPolicy
+from raftkafka.storage.replica.uncommitted import Backlog
 from tests.support.partitions.logs import Logs
 
 

@@ -11,8 +11,8 @@ from raftkafka.broker.replication.followed import BEYOND_END
 from raftkafka.model.api.fetch import EpochEndOffset
 from raftkafka.model.errors import CorruptionError, ErrorCode, StorageError
 from raftkafka.model.tiers import Head
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.append.truncation import LogTruncation
+from raftkafka.storage.replica.producers import ProducerTable
 from tests.support.partitions.logs import Logs
 from tests.unit.broker.replication.following import EPOCH, LATER, NOT_PAUSED, SOON, following
 from tests.unit.broker.replication.lone_replica import stored_batch

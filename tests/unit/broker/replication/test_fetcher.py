@@ -21,7 +21,7 @@ from raftkafka.model.tiers import NO_HEAD, Head
 from raftkafka.ports.peer import PeerUnavailableError
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import TRANSACTIONAL, set_producer, stamp
-from raftkafka.replica.producers import ProducerTable
+from raftkafka.storage.replica.producers import ProducerTable
 from tests.unit.broker.replication.scripted_leader import Leader
 
 
@@ -129,7 +129,7 @@ async def test_a_deep_truncation_is_prepared_in_the_background(world, leader, or
     for _ in range(3):
         leader.append(orders, epoch=0)
     await world.until(lambda: orders.log.log_end_offset == 3)
-    monkeypatch.setattr("raftkafka.replica.producers.ProducerTable.can_undo", lambda *_: False)
+    monkeypatch.setattr("raftkafka.storage.replica.producers.ProducerTable.can_undo", lambda *_: False)
     monkeypatch.setattr("raftkafka.storage.producers.state.ProducerState.newest_table", only_if_it_may_pause)
     leader.rows[orders.topic_partition.topic_id] = lambda wanted: (
         {"diverging_epoch": EpochEndOffset(epoch=0, end_offset=1)} if wanted.fetch_offset == 3 else None

@@ -22,7 +22,7 @@ from raftkafka.storage.saved_log import IMPORTED_SUFFIX
 from raftkafka.storage.segment.segment import file_name
 from tests.unit.broker.replication.following import EPOCH, following
 from tests.unit.broker.replication.lone_replica import LoneReplica, stored_batch
-from tests.unit.replica.leading import everybody, ids, lead, local
+from tests.unit.storage.replica.leading import everybody, ids, lead, local
 
 
 def mark_imported(follower, end):

@@ -10,7 +10,7 @@ from raftkafka.broker.replication.answers import SMALL_BYTES, is_small
 from raftkafka.model.api.fetch import START_AGAIN, FetchPartitionResponse, FetchResponse
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.slices import FEW_ROWS
-from raftkafka.replica.rounds import STEP_S
+from raftkafka.storage.replica.rounds import STEP_S
 from tests.unit.broker.replication.following import following
 
 

@@ -7,9 +7,9 @@ import pytest
 from raftkafka.broker.shares.batches import Batches
 from raftkafka.broker.shares.gaps import pass_over
 from raftkafka.record.header import CONTROL, HEADER, HEADER_BYTES, LENGTH_OVERHEAD, TRANSACTIONAL
-from raftkafka.replica.aborted import Aborted
 from raftkafka.share.deliveries import Deliveries
 from raftkafka.share.losses import Loss, Lost
+from raftkafka.storage.replica.aborted import Aborted
 
 
 def batch(first: int, last: int, records: int, attributes: int = 0) -> bytes:

@@ -8,9 +8,9 @@ from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.tiers import Head
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.share import snapshot
 from raftkafka.storage.log import LogChangedError
+from raftkafka.storage.replica.epochs import EpochHistory
 from tests.unit.broker.shares.queues import NOW_MS, loaded, started
 
 

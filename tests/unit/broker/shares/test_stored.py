@@ -14,9 +14,9 @@ from raftkafka.model.api.share_state import NO_BASE, NO_CLAIM, ShareStateResult
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.slices import FEW_ROWS
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.share import snapshot
 from raftkafka.share.spans import Span, State
+from raftkafka.storage.replica.epochs import EpochHistory
 from tests.unit.broker.coordinators.scripted import settled
 
 E = ErrorCode

@@ -20,10 +20,10 @@ from raftkafka.group.share.records import Kind
 from raftkafka.model.api.share_state import NO_BASE, ShareStateResult
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.ids import TopicIdPartition
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.share import snapshot
 from raftkafka.share.losses import Losses
 from raftkafka.share.spans import State
+from raftkafka.storage.replica.epochs import EpochHistory
 from tests.support.example_counts import examples
 from tests.unit.share.delivery_queue import ACCEPT, REJECT, RELEASE, RETURN, Queue
 

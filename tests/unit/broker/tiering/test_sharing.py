@@ -11,9 +11,9 @@ from raftkafka.broker.object_store.objects import Objects
 from raftkafka.broker.tiering import block_reads
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import stamp
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.settings.values import LogSettings
 from raftkafka.storage.read import runs
+from raftkafka.storage.replica.epochs import EpochHistory
 from raftkafka.storage.tier import blocks, formats, names
 
 DELAY_S = 0.05

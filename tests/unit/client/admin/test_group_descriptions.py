@@ -9,8 +9,8 @@ from unittest.mock import AsyncMock, Mock
 from raftkafka.client.admin.group_descriptions import BYTES_PER_STEP, described
 from raftkafka.client.admin.group_lag import report
 from raftkafka.client.types import TopicPartition
-from raftkafka.group.consumer_protocol import Subscription, encode_subscription
 from raftkafka.model.api.groups import DescribedGroup, DescribedMember
+from raftkafka.model.consumer_protocol import Subscription, encode_subscription
 
 
 async def test_members_with_large_subscriptions_are_decoded_in_separate_iterations():

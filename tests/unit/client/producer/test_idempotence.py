@@ -15,7 +15,7 @@ from raftkafka.model.api.producers import InitProducerId, InitProducerIdResponse
 from raftkafka.model.errors import ConfigurationError, ErrorCode
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import iter_headers
-from raftkafka.replica.producer_entry import SEQUENCE_MAX
+from raftkafka.storage.replica.producer_entry import SEQUENCE_MAX
 
 
 def producer_of(cluster, **settings) -> Producer:

@@ -15,10 +15,10 @@ from raftkafka.group.consumer.membership import ConsumerMembership
 from raftkafka.group.consumer.partitions import TopicShape, to_rows
 from raftkafka.group.consumer.roster import Member
 from raftkafka.group.consumer.values import Holding, Matches, MemberState, Profile, TargetEpoch
-from raftkafka.group.consumer_protocol import Subscription, encode_subscription
 from raftkafka.group.effects import Client, Now
 from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeat
 from raftkafka.model.api.group_members import JoinGroupProtocol
+from raftkafka.model.consumer_protocol import Subscription, encode_subscription
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.settings.values import ConsumerGroupSettings
 

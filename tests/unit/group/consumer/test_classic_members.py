@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from raftkafka.group.consumer import classic_members
 from raftkafka.group.consumer.values import MemberState, Profile
-from raftkafka.group.consumer_protocol import Assignment, encode_assignment
 from raftkafka.model.api.group_members import Heartbeat, JoinGroup, JoinGroupProtocol, LeavingMember, SyncGroup
+from raftkafka.model.consumer_protocol import Assignment, encode_assignment
 from raftkafka.model.errors import ErrorCode
 from tests.unit.group.consumer.groups import (
     CLASSIC_SESSION_S,

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from raftkafka.group.consumer.descriptions import described, described_as_classic
-from raftkafka.group.consumer_protocol import decode_assignment, decode_subscription
 from raftkafka.model.api.consumer_groups import DescribedConsumer, DescribedConsumerGroup, NamedPartitions
+from raftkafka.model.consumer_protocol import decode_assignment, decode_subscription
 from tests.unit.group.consumer.groups import (
     NOW,
     REBALANCE_S,

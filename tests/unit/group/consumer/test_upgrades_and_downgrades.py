@@ -9,10 +9,10 @@ from raftkafka.group.classic import members as classic
 from raftkafka.group.classic.membership import ClassicMembership
 from raftkafka.group.consumer import migration, targets
 from raftkafka.group.consumer.values import Kind, MemberState, Profile
-from raftkafka.group.consumer_protocol import Assignment, encode_assignment
 from raftkafka.group.effects import GroupLimits, GroupState
 from raftkafka.group.records import GroupRecord
 from raftkafka.model.api.group_members import JoinGroupProtocol
+from raftkafka.model.consumer_protocol import Assignment, encode_assignment
 from raftkafka.model.errors import ErrorCode
 from tests.unit.group.consumer.groups import (
     NOW,

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.compiled import loader, sources
+from raftkafka.model.compiled import loader, sources
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.operations.deploy.remote.plan import HostError, check_tools
 from raftkafka.operations.deploy.remote.program import Program, archived_program, this_program

@@ -5,7 +5,7 @@ from __future__ import annotations
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import TRANSACTIONAL, set_attributes, set_producer, stamp
 from raftkafka.record.markers import Marker, encode_marker
-from raftkafka.replica.epochs import EpochHistory
+from raftkafka.storage.replica.epochs import EpochHistory
 
 EPOCHS = EpochHistory([(1, 0), (4, 2)])
 

@@ -5,10 +5,10 @@ from itertools import count
 import pytest
 
 from raftkafka.model.errors import CorruptionError, DiskFullError, StorageError
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.epoch_file import EPOCHS_FILE
 from raftkafka.storage.log import LogChangedError
 from raftkafka.storage.producers.state import decode
+from raftkafka.storage.replica.producers import ProducerTable
 from tests.support.partitions.cleaning import Workers
 from tests.unit.storage.cleanup.scripted import COMPACT, LOGS, scripted
 from tests.unit.storage.recovery.log_files import LogFiles, batch, batches, outcome

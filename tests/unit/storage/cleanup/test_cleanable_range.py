@@ -6,10 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from raftkafka.model.errors import CorruptionError, StorageError
-from raftkafka.replica.aborted import Aborted, AbortedTransactions
 from raftkafka.storage.cleanup.cleanable import GROUP_SEGMENTS_MAX, groups
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.producers import abort_index
+from raftkafka.storage.replica.aborted import Aborted, AbortedTransactions
 from raftkafka.storage.segment.index import RELATIVE_MAX
 from tests.support.partitions.cleaning import Workers
 from tests.unit.storage.cleanup.scripted import BATCH_BYTES, COMPACT, NOW_MS, scripted

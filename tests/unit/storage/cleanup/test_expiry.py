@@ -2,8 +2,8 @@
 
 import pytest
 
-from raftkafka.replica.catching_up import PATIENCE_MIN_MS
 from raftkafka.storage.cleanup.expiry import EXPIRED_SUFFIX
+from raftkafka.storage.replica.catching_up import PATIENCE_MIN_MS
 from tests.unit.storage.cleanup.scripted import COMPACT, HORIZON_MS, scripted
 
 TOMBSTONE = "x a -a y"

@@ -6,7 +6,7 @@ import pytest
 
 from raftkafka.model.errors import DiskFullError
 from raftkafka.model.slices import PAUSE
-from raftkafka.replica.producers import ProducerTable
+from raftkafka.storage.replica.producers import ProducerTable
 from tests.unit.storage.cleanup.scripted import BATCH_BYTES, NOW_MS, scripted
 
 

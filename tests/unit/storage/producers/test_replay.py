@@ -11,11 +11,11 @@ from raftkafka.model.slices import PAUSE
 from raftkafka.record.build import encode_values
 from raftkafka.record.header import HEADER_BYTES, TRANSACTIONAL, set_attributes, stamp
 from raftkafka.record.markers import Marker, encode_marker
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.batches import walk
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.producers import replay, state
 from raftkafka.storage.read import lookup
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.segment.segment import Segment
 from raftkafka.storage.segment.segments import CLOSED_LOADED_MAX, Segments
 from raftkafka.storage.steps import at_once

@@ -10,11 +10,11 @@ from crc32c import crc32c
 from raftkafka.model.errors import CorruptionError, DiskFullError
 from raftkafka.model.slices import PAUSE
 from raftkafka.record.markers import Marker, encode_marker
-from raftkafka.replica import producers
-from raftkafka.replica.aborted import Aborted, AbortedTransactions
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.producers import abort_index
 from raftkafka.storage.producers.state import ProducerState, decode, encode, snapshot_offsets
+from raftkafka.storage.replica import producers
+from raftkafka.storage.replica.aborted import Aborted, AbortedTransactions
+from raftkafka.storage.replica.producers import ProducerTable
 
 ABORTED = Aborted(producer_id=7, first_offset=1, last_offset=2, stable_offset=3)
 INDEX = f"{0:020d}.txnindex"

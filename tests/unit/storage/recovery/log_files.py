@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import stamp
-from raftkafka.replica.epochs import EpochHistory
 from raftkafka.storage.config import LogConfig
 from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.epoch_file import EPOCHS_FILE
 from raftkafka.storage.log import Log
+from raftkafka.storage.replica.epochs import EpochHistory
 from raftkafka.storage.segment.segment import base_offsets, file_name
 from tests.support.partitions.logs import Logs
 

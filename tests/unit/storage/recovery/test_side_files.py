@@ -5,12 +5,12 @@ import pytest
 from raftkafka.model.errors import FileError
 from raftkafka.record.header import TRANSACTIONAL, set_attributes, stamp
 from raftkafka.record.markers import Marker, encode_marker
-from raftkafka.replica.aborted import Aborted
-from raftkafka.replica.epochs import EpochHistory
-from raftkafka.replica.producers import ProducerTable
 from raftkafka.storage.epoch_file import EPOCHS_FILE
 from raftkafka.storage.producers.state import encode
 from raftkafka.storage.recovery.files import announce_deletion
+from raftkafka.storage.replica.aborted import Aborted
+from raftkafka.storage.replica.epochs import EpochHistory
+from raftkafka.storage.replica.producers import ProducerTable
 from raftkafka.storage.segment.segment import file_name
 from tests.support.partitions.logs import Logs
 from tests.unit.storage.recovery.log_files import (
