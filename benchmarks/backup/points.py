@@ -17,7 +17,7 @@ from benchmarks.load.script import batch_of
 from benchmarks.load.workloads import Shape
 from benchmarks.tiers.scene import Plan, Row
 from benchmarks.tiers.store import store_in
-from raftkafka.broker.backup.controller.backup_rounds import MERGE_EVERY
+from raftkafka.services.backup.controller.backup_rounds import MERGE_EVERY
 
 COLUMNS: Final = (
     "partitions", "points", "requests for a point", "mean", "most", "written for a point, kB", "uploaded, kB",

@@ -7,8 +7,8 @@ import time
 from pathlib import Path
 from typing import Final
 
-from raftkafka.broker.transactions.backup_hold import CommitHold
 from raftkafka.cli.main import run
+from raftkafka.coordinators.transactions.backup_hold import CommitHold
 
 HOLDS_FILE: Final = "holds.s"
 """Beside the node's settings, with the seconds of one hold in each line."""

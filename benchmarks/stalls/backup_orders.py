@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
-from raftkafka.broker.backup.controller.backup_rounds import MERGE_EVERY
+from raftkafka.services.backup.controller.backup_rounds import MERGE_EVERY
 
 _POLL_S = 0.02
 

@@ -26,8 +26,8 @@ from raftkafka.adapters.system.clock import SystemClock
 from raftkafka.broker.controller.leader_balance import LeaderBalance
 from raftkafka.broker.controller.zookeeper import ZooKeeperChanges
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.shares import backlogs
 from raftkafka.cli.main import run
+from raftkafka.coordinators.shares import backlogs
 from raftkafka.model.ids import TimestampMs
 from raftkafka.node import main
 from raftkafka.node.lifecycle import Node

@@ -11,7 +11,7 @@ from benchmarks.tiers import readers
 from benchmarks.tiers.readers import Reader
 from benchmarks.tiers.scene import GIB, MIB, Plan, Row, Topic, nodes_with, restart
 from benchmarks.tiers.store import LIMITED, Store, store_in
-from raftkafka.broker.object_store.objects import LISTS_BYTES
+from raftkafka.services.object_store.objects import LISTS_BYTES
 from raftkafka.settings.values import Settings
 from raftkafka.storage.tier.blocks import BLOCK_BYTES
 

@@ -1,1 +1,4 @@
-"""Layer 3: request handling in a broker. Asynchronous, with no sockets and no wire formats."""
+"""Layer 3: the core of a broker: its partitions and their logs, writes, reads, replication, and the controller.
+
+It is asynchronous, with no sockets and no wire formats. `coordinators`, `handlers` and `services` build on it.
+"""

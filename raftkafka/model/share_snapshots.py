@@ -3,7 +3,7 @@
 Layer 0, because both the leader and the coordinator need them. A *snapshot* is big-endian. Its head is
 `version i8 | start offset i64 | next offset i64 | unfinished records i32 | of them with a letter due i32 |
 leader epoch i32`, and version 1 adds `given up i64 | expired i64 | time of the last loss i64`. Ascending ranges follow:
-`first offset i64 | records i32 | state i8 | deliveries i16`. `share/snapshot.py` gives the fields their meaning.
+`first offset i64 | records i32 | state i8 | deliveries i16`. `coordinators/rules/shares/snapshot.py` gives the fields their meaning.
 
 A *change* has the same form. Its head replaces that of a snapshot, and its ranges replace whatever the snapshot has at
 their offsets. Only a change has ranges with the state FINISHED.

@@ -17,7 +17,6 @@ from raftkafka.adapters.peers.pool import NodePeers
 from raftkafka.adapters.raft.consensus import RaftConsensus
 from raftkafka.adapters.tracing import Tracing
 from raftkafka.broker.controller.controller import Controller
-from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.jobs.housekeeping import Housekeeping
 from raftkafka.broker.jobs.problems import Problems, node_problems
 from raftkafka.broker.logs.hangs import HangWatch
@@ -30,16 +29,16 @@ from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.replication.fetcher import Fetchers
 from raftkafka.broker.replication.isr import IsrProposer
 from raftkafka.broker.replication.reconciler import Reconciler
-from raftkafka.broker.requests.readiness import Readiness
-from raftkafka.broker.requests.services import LinkCopiers
-from raftkafka.broker.schedules.statistics import ScheduleStatisticsReader
-from raftkafka.broker.schedules.table import Schedules
-from raftkafka.broker.shares.shares import Shares
-from raftkafka.broker.shares.statistics import share_statistics
-from raftkafka.broker.statistics import StatisticsReader
-from raftkafka.broker.transactions.coordinator import TransactionCoordinator
-from raftkafka.broker.zookeeper.service import ZooKeeperService
 from raftkafka.client.connection.busy_polling import busy_poll
+from raftkafka.coordinators.groups.coordinator import GroupCoordinator
+from raftkafka.coordinators.schedules.statistics import ScheduleStatisticsReader
+from raftkafka.coordinators.schedules.table import Schedules
+from raftkafka.coordinators.shares.shares import Shares
+from raftkafka.coordinators.shares.statistics import share_statistics
+from raftkafka.coordinators.transactions.coordinator import TransactionCoordinator
+from raftkafka.handlers.requests.readiness import Readiness
+from raftkafka.handlers.requests.services import LinkCopiers
+from raftkafka.handlers.statistics import StatisticsReader
 from raftkafka.listeners.clients.server import BrokerServer
 from raftkafka.listeners.zookeeper.server import ZooKeeperServer
 from raftkafka.model.features import SUPPORTED, FeatureRange
@@ -62,14 +61,15 @@ from raftkafka.node.upgrade_guard import check_upgrade
 from raftkafka.ports.clock import Clock
 from raftkafka.ports.disk import Disk
 from raftkafka.ports.object_store import ObjectStore
+from raftkafka.services.zookeeper.service import ZooKeeperService
 from raftkafka.settings.validate import validate
 from raftkafka.settings.values import FlushPolicy, Settings, TracesExporter
 
 if TYPE_CHECKING:
-    from raftkafka.broker.object_store.service import StoreService
-    from raftkafka.broker.tiering.service import Tiering
     from raftkafka.listeners.http.server import HttpServer
     from raftkafka.node.parts.registry import RegistryPart
+    from raftkafka.services.object_store.service import StoreService
+    from raftkafka.services.tiering.service import Tiering
 
 
 @frozen

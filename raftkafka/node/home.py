@@ -52,7 +52,7 @@ class Whereabouts:
 
 
 class RecordedHome:
-    """Implements `broker.object_store.ownership.Home`. Use it only once the Raft directory exists."""
+    """Implements `services.object_store.ownership.Home`. Use it only once the Raft directory exists."""
 
     def __init__(self, settings: Settings, disk: Disk, raft_directory: str) -> None:
         self._settings = settings

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
-from raftkafka.broker.schedules.delivery import Delivery
-from raftkafka.broker.schedules.table import Schedules
+from raftkafka.coordinators.schedules.delivery import Delivery
+from raftkafka.coordinators.schedules.table import Schedules
 
 DELIVER_WITHIN_S: Final = 10.0
 _POLL_S: Final = 0.005

@@ -10,9 +10,10 @@ import asyncio
 from functools import partial
 from typing import Any, Final
 
-from raftkafka.broker.requests.services import Services
 from raftkafka.broker.responses.pending import Outcome, Pending
-from raftkafka.broker.shares.share_partition import SharePartition
+from raftkafka.coordinators.rules.shares.spans import Span
+from raftkafka.coordinators.shares.share_partition import SharePartition
+from raftkafka.handlers.requests.services import Services
 from raftkafka.listeners.clients.context import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata
@@ -21,7 +22,6 @@ from raftkafka.model.api.partitions import CreatePartitions
 from raftkafka.model.api.topics import CreateTopics
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError
-from raftkafka.share.spans import Span
 from raftkafka.testing.faults.injection import Injection
 from raftkafka.testing.faults.plan import FaultPlan
 from raftkafka.testing.narrator import Narrator

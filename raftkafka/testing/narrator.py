@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
-from raftkafka.broker.requests.services import Services
+from raftkafka.handlers.requests.services import Services
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.committed_offsets import OffsetCommit, OffsetFetchResponse
 from raftkafka.model.api.consumer_groups import (

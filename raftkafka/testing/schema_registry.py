@@ -7,13 +7,13 @@ from asyncio.tasks import sleep
 from contextlib import AsyncExitStack
 from typing import Final, Self
 
-from raftkafka.broker.schemas.callers import Callers
-from raftkafka.broker.schemas.log import COMMIT_S, CONFIRM_S
 from raftkafka.client.admin.admin import Admin
 from raftkafka.listeners.http.registry import LIMITS, RegistryApp
 from raftkafka.listeners.http.server import HttpServer
 from raftkafka.model.api.registry import SyncSchemas, SyncSchemasResponse
-from raftkafka.registry import service
+from raftkafka.services.registry import service
+from raftkafka.services.schema_log.callers import Callers
+from raftkafka.services.schema_log.log import COMMIT_S, CONFIRM_S
 from raftkafka.settings.values import Listener
 from raftkafka.testing.errors import ClusterError
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from raftkafka.broker.requests.services import Services
-from raftkafka.broker.shares.share_partition import SharePartition
+from raftkafka.coordinators.rules.shares.spans import Span
+from raftkafka.coordinators.shares.share_partition import SharePartition
+from raftkafka.handlers.requests.services import Services
 from raftkafka.model.api.share_fetch import ShareAcknowledge, ShareFetch, ShareFetchResponse
 from raftkafka.model.ids import MemberId
-from raftkafka.share.spans import Span
 from raftkafka.testing.story import Story
 
 _MEMBERS_MAX: Final = 10_000

@@ -8,6 +8,7 @@ import asyncio
 import json
 import os
 import sys
+from importlib.util import find_spec
 from pathlib import Path
 from unittest.mock import patch
 
@@ -24,6 +25,10 @@ from tests.support.backups import until_saved
 from tests.support.share_members import ACCEPT, REJECT, RELEASE, Worker
 from tests.support.waiting import eventually
 
+SERVICES, COORDINATORS = [
+    name if find_spec(name) else "raftkafka.broker" for name in ("raftkafka.services", "raftkafka.coordinators")
+]
+"""Releases up to 0.6.0 have the folders of both in the broker."""
 TIMES_FILE = "times.json"
 """`early` is the time of a point before the deletions and the transactions, and `last` one after all changes."""
 CENTURY_MS = str(100 * 365 * 86_400_000)
@@ -117,7 +122,7 @@ def check_objects(objects: Path) -> None:
 
 
 async def main(directory: Path) -> None:
-    patch("raftkafka.broker.backup.controller.point_chain.LEDGER_MIN_BYTES", 0).start()
+    patch(f"{SERVICES}.backup.controller.point_chain.LEDGER_MIN_BYTES", 0).start()
     async with (
         Cluster(properties=properties(directory), directory=directory) as cluster,
         Admin(cluster.bootstrap) as admin,
@@ -145,7 +150,7 @@ async def main(directory: Path) -> None:
         await admin.create_acls([ACL])
         producers = [await transact(cluster.bootstrap, name) for name in TRANSACTIONS[:2]]
         await until_saved(admin)
-        patch("raftkafka.broker.transactions.marker_writing.MarkerSender.end", never).start()
+        patch(f"{COORDINATORS}.transactions.marker_writing.MarkerSender.end", never).start()
         producers += [await transact(cluster.bootstrap, name) for name in TRANSACTIONS[2:]]
         times["last"] = await until_saved(admin)
 

@@ -13,13 +13,20 @@ from types import SimpleNamespace
 from typing import Any, Final
 
 from raftkafka.model.api.registry import AskRegistry
-from raftkafka.registry import records
-from raftkafka.registry.decision import decide
-from raftkafka.registry.resolution import source
-from raftkafka.registry.state import State
 from raftkafka.schemas.documents import compact
 from raftkafka.schemas.errors import RegistryError
 from raftkafka.schemas.formats import load, parse
+
+try:
+    from raftkafka.services.registry import records
+    from raftkafka.services.registry.decision import decide
+    from raftkafka.services.registry.resolution import source
+    from raftkafka.services.registry.state import State
+except ModuleNotFoundError:  # releases up to 0.6.0
+    from raftkafka.registry import records
+    from raftkafka.registry.decision import decide
+    from raftkafka.registry.resolution import source
+    from raftkafka.registry.state import State
 
 _ALL_RIGHTS: Final = SimpleNamespace(may=lambda *_: True, admits=lambda *_: True, user="ann")
 _PROTO3: Final = 'syntax = "proto3"; package shop; '

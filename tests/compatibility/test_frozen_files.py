@@ -21,7 +21,7 @@ from raftkafka.adapters.raft import journal_load, voters
 from raftkafka.adapters.raft.directory import load_directory_id
 from raftkafka.adapters.raft.library import COMMAND_VOTERS
 from raftkafka.adapters.raft.snapshot import SnapshotStore
-from raftkafka.group import records as group_records
+from raftkafka.coordinators.rules.groups import records as group_records
 from raftkafka.metadata import snapshot as metadata_snapshot
 from raftkafka.model.features import LOG_STATE
 from raftkafka.model.ids import DirectoryId, NodeId, PartitionIndex, TimestampMs, TopicId, TopicIdPartition

@@ -3,11 +3,11 @@
 import pytest
 
 from raftkafka.client import Admin, TopicPartition
-from raftkafka.group.share.records import Kind, decode_key, decode_value
+from raftkafka.coordinators.rules.groups.share.records import Kind, decode_key, decode_value
+from raftkafka.coordinators.rules.shares import snapshot
 from raftkafka.model.errors import ErrorCode
 from raftkafka.record.header import iter_headers
 from raftkafka.record.iterate import decode_records
-from raftkafka.share import snapshot
 from tests.compatibility import fill_share_groups as fill
 from tests.compatibility.fill_consumer_groups import connected
 from tests.support.archives import ARCHIVES, Archive

@@ -7,15 +7,15 @@ import subprocess
 
 import pytest
 
-from raftkafka.group.records import CommittedOffset, OffsetRecord, encode
+from raftkafka.coordinators.rules.groups.records import CommittedOffset, OffsetRecord, encode
 from tests.support.release import RELEASE_0_6_0, release
 
 pytestmark = pytest.mark.timeout(900)
 
 LOAD = """
 import json, sys
-from raftkafka.group.effects import GroupLimits, Now
-from raftkafka.group.loading import LoadedGroups
+from raftkafka.coordinators.rules.groups.effects import GroupLimits, Now
+from raftkafka.coordinators.rules.groups.loading import LoadedGroups
 
 loaded = LoadedGroups(GroupLimits())
 for key, value in json.load(sys.stdin):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftkafka.group.consumer.assignors import assign
+from raftkafka.coordinators.rules.groups.consumer.assignors import assign
 from tests.conformance.java_judge import needs_java, verdicts
 from tests.support.groups.group_shapes import flat, moved, random_group, squares
 

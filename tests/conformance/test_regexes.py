@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from raftkafka.broker.groups.regexes import compile_regex
+from raftkafka.coordinators.groups.regexes import compile_regex
 from raftkafka.model.errors import ApiError
 from tests.conformance.java_judge import Thrown, needs_java, verdicts
 

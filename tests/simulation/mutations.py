@@ -15,10 +15,8 @@ from raftkafka.adapters.raft.allowances import Allowances
 from raftkafka.adapters.raft.core import RaftCore
 from raftkafka.adapters.raft.stall_allowance import StallAllowance
 from raftkafka.broker.controller.heartbeats import Heartbeats
-from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.fetch import request as fetch_request
 from raftkafka.broker.fetch.row_checks import RowChecks
-from raftkafka.broker.groups.classic_groups import ClassicGroups
 from raftkafka.broker.logs.found_logs import FoundLogs
 from raftkafka.broker.membership.registration import Registration
 from raftkafka.broker.partitions.partition import Partition
@@ -28,7 +26,9 @@ from raftkafka.broker.replication.fetcher import LeaderFetcher
 from raftkafka.broker.replication.followed import Followed
 from raftkafka.client.producer.batch import Failed, PartitionQueue
 from raftkafka.client.producer.sender import Sender
-from raftkafka.group.classic.membership import ClassicMembership
+from raftkafka.coordinators.common.log import CoordinatorLog
+from raftkafka.coordinators.groups.classic_groups import ClassicGroups
+from raftkafka.coordinators.rules.groups.classic.membership import ClassicMembership
 from raftkafka.metadata import apply, election
 from raftkafka.model.compiled import checksum
 from raftkafka.model.errors import ErrorCode

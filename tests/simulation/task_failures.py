@@ -18,14 +18,14 @@ from random import Random
 from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import patch
 
-from raftkafka.broker.coordinators.timers import Timers
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind, Unit
-from raftkafka.broker.links.leader.partition_copy import Copy
 from raftkafka.broker.logs.log_dirs import LogDirs
 from raftkafka.broker.logs.log_remover import LogRemover
 from raftkafka.broker.replication.answers import Answers
 from raftkafka.broker.replication.reconciler import Reconciler
+from raftkafka.coordinators.common.timers import Timers
+from raftkafka.services.links.leader.partition_copy import Copy
 from tests.support.faults.task_bugs import InjectedError
 from tests.support.simulated.loop import OWNER, Incarnation
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import replace
 
-from raftkafka.broker.backup.leader import compaction_brake
+from raftkafka.services.backup.leader import compaction_brake
 from raftkafka.storage.backup import kept_points as thinning
 from tests.simulation.backup.clients import STATES, Transactor
 from tests.simulation.backup.scenario import make_world

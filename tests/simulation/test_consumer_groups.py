@@ -10,7 +10,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from raftkafka.group.consumer.membership import ConsumerMembership
+from raftkafka.coordinators.rules.groups.consumer.membership import ConsumerMembership
 from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeatResponse
 from raftkafka.model.api.group_members import JoinGroupResponse, SyncGroupResponse
 from raftkafka.model.errors import ErrorCode

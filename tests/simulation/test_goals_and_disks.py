@@ -6,8 +6,8 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.handlers.log_dirs import LogDirsHandler
 from raftkafka.client import Admin, ApiError, NewPartitions, TopicPartition
+from raftkafka.handlers.apis.log_dirs import LogDirsHandler
 from raftkafka.model.errors import ErrorCode
 from tests.simulation.stories.goals import holders, run, shown
 from tests.simulation.stories.small_disks import MB, cluster, create, write

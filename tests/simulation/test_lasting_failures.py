@@ -11,12 +11,12 @@ import pytest
 from raftkafka.adapters.raft.network import Network
 from raftkafka.broker.jobs import background
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.links.controller import selection
 from raftkafka.broker.replication.leader_connection import LeaderLink
 from raftkafka.client import Admin, Producer
+from raftkafka.coordinators.rules.transactions import decide
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.errors import ApiError, DiskFullError
-from raftkafka.transaction import decide
+from raftkafka.services.links.controller import selection
 from tests.simulation.stories.one_partition import begin, delete_three
 from tests.simulation.world import World
 

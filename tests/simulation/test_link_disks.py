@@ -8,9 +8,9 @@ from random import Random
 
 import pytest
 
-from raftkafka.broker.links.leader.broker_copies import DISK_FULL
 from raftkafka.client import Admin, NewTopic, Producer, TopicPartition
 from raftkafka.model.api.links import LinkSettings
+from raftkafka.services.links.leader.broker_copies import DISK_FULL
 from tests.simulation.world import World
 
 RECORD_BYTES = 20_000

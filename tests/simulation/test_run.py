@@ -6,7 +6,7 @@ from unittest.mock import patch
 
 import pytest
 
-from raftkafka.broker.requests.dispatch import Dispatch
+from raftkafka.handlers.requests.dispatch import Dispatch
 from raftkafka.model.api.groups import KEY_TYPE_GROUP
 from raftkafka.model.errors import RaftKafkaError
 from tests.simulation.run import Feature, Scenario, StuckError

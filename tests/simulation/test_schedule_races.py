@@ -6,10 +6,10 @@ import asyncio
 from random import Random
 
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.schedules import delivery, receiving, replay
-from raftkafka.broker.schedules.clocks import Clocks
-from raftkafka.broker.schedules.sending import Sender
 from raftkafka.client import ConfigResource, Producer, TopicPartition
+from raftkafka.coordinators.schedules import delivery, receiving, replay
+from raftkafka.coordinators.schedules.clocks import Clocks
+from raftkafka.coordinators.schedules.sending import Sender
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.errors import ApiError, ErrorCode
 from tests.simulation.schedules.clients import until_written

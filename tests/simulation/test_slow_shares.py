@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from raftkafka.client import Admin, ShareConsumer, ShareRecord
-from raftkafka.share.timeouts import REQUEST_TIMEOUT_S, WRITE_TIMEOUT_S
+from raftkafka.coordinators.rules.shares.timeouts import REQUEST_TIMEOUT_S, WRITE_TIMEOUT_S
 from tests.simulation.stories.goals import run
 from tests.simulation.stories.slow_queue import GROUP, INVALID, LETTERS, SlowQueue
 

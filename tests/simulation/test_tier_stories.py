@@ -10,8 +10,8 @@ from unittest.mock import AsyncMock
 import pytest
 
 from raftkafka.broker.fetch.sessions import FetchSessions
-from raftkafka.broker.tiering.segment_upload import Upload
 from raftkafka.ports.object_store import StoreError
+from raftkafka.services.tiering.segment_upload import Upload
 from tests.simulation.run import configure
 from tests.simulation.stories.tiered_partition import KEEPS, THEIRS, Story
 from tests.simulation.tiers.store import SimStore
@@ -211,7 +211,7 @@ def test_a_directory_keeps_its_records_while_nodes_with_clocks_far_ahead_are_cor
 
 def test_nodes_that_start_with_clocks_far_ahead_expire_records_only_once_the_store_agrees(monkeypatch):
     """The store stands for a bucket, which has a clock of its own and so needs no hold."""
-    monkeypatch.setattr("raftkafka.broker.tiering.service.hold_ms_of", lambda *_: 0)
+    monkeypatch.setattr("raftkafka.services.tiering.service.hold_ms_of", lambda *_: 0)
     week_ms = 7 * 86_400_000
 
     async def tell(story):

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from raftkafka.broker.membership.registration import Registration
-from raftkafka.broker.transactions.marker_writing import MarkerSender
+from raftkafka.coordinators.transactions.marker_writing import MarkerSender
 from tests.simulation.run import Run
 from tests.simulation.transactions import checks
 from tests.simulation.transactions.client import PARTITIONS, TOPIC, Client, Kind

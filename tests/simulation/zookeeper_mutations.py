@@ -8,15 +8,15 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.broker.zookeeper.changes import ChangeQueue
-from raftkafka.broker.zookeeper.reading import Reader
-from raftkafka.broker.zookeeper.service import ZooKeeperService
-from raftkafka.broker.zookeeper.watches import Watch, WatchTable
 from raftkafka.metadata.znodes import operations
 from raftkafka.metadata.znodes.draft import TreeDraft
 from raftkafka.metadata.znodes.expiry import SessionClocks
 from raftkafka.model.zookeeper.events import WatchedEvent
 from raftkafka.model.zookeeper.sessions import ConnectRequest
+from raftkafka.services.zookeeper.changes import ChangeQueue
+from raftkafka.services.zookeeper.reading import Reader
+from raftkafka.services.zookeeper.service import ZooKeeperService
+from raftkafka.services.zookeeper.watches import Watch, WatchTable
 from tests.simulation.detection import Bug, Hunts
 from tests.simulation.mutations import _replaced
 from tests.simulation.zookeeper import SCENARIO

@@ -18,7 +18,7 @@ from raftkafka.model.api import requests, response_of
 
 PACKAGE = Path(raftkafka.__file__).parent
 RESPONSES = frozenset(response_of(each).__name__ for each in requests().values())
-PURE = ("group/", "metadata/", "model/", "ports/", "share/", "transaction/", "wire/")
+PURE = ("coordinators/rules/", "metadata/", "model/", "ports/", "wire/")
 TAKE_TYPES = ("isinstance", "TypeVar")
 
 

@@ -26,8 +26,11 @@ _BUILD = (
 _NODE_START = "node settings model/compiled listeners/http"
 _DEPLOYMENT = f"{_NODE_START} operations cli _process_one.py _cgroups.py _cores.py"
 _FORMATS = "storage record metadata node model/features.py model/encoding adapters/raft"
-_STORES = "adapters/stores broker/object_store"
-_COORDINATORS = "group transaction broker/groups broker/transactions broker/coordinators"
+_STORES = "adapters/stores services/object_store"
+_COORDINATORS = (
+    "coordinators/rules/groups coordinators/rules/transactions coordinators/groups coordinators/transactions "
+    "coordinators/common"
+)
 _AROUND_COMPILED = below(
     "tests/unit",
     "test_compiled_modules.py record storage listeners adapters broker/partitions broker/fetch client/producer",
@@ -76,40 +79,44 @@ PARTS = with_pytest(
             "rk kafka_scripts",
             "cli operations client/admin model/text_files.py _input_files.py",
         ),
-        _feature("tiering", "tiering", f"{_STORES} storage/tier broker/tiering broker/handlers/tiers.py"),
+        _feature("tiering", "tiering", f"{_STORES} storage/tier services/tiering handlers/apis/tiers.py"),
         _feature(
             "backup",
             "backup",
-            f"{_STORES} storage/backup broker/backup broker/handlers/backup.py cli/commands/backup "
-            "broker/transactions/backup_hold.py",
+            f"{_STORES} storage/backup services/backup handlers/apis/backup.py cli/commands/backup "
+            "coordinators/transactions/backup_hold.py",
         ),
         _feature(
             "links",
             "links",
-            "broker/links cli/commands/link operations/capture adapters/source operations/rollback",
+            "services/links cli/commands/link operations/capture adapters/source operations/rollback",
         ),
         _feature(
             "shares",
             "share_groups",
-            "share broker/shares broker/handlers/share_*.py client/share client/jobs client/admin client/retry_*.py "
+            "coordinators/rules/shares coordinators/shares handlers/apis/share_*.py client/share client/jobs "
+            "client/admin client/retry_*.py "
             "client/producer tasks django cli/commands/worker cli/commands/jobs cli/commands/group",
             "docs/guides/tasks.md",
         ),
         _feature(
-            "schedules", "schedules", "schedule broker/schedules broker/handlers/schedules.py cli/commands/schedule"
+            "schedules",
+            "schedules",
+            "coordinators/rules/schedules coordinators/schedules handlers/apis/schedules.py cli/commands/schedule",
         ),
-        _feature("schemas", "schemas", "schemas registry broker/schemas cli/commands/schema"),
-        _feature("zookeeper", "zookeeper", "broker/zookeeper listeners/zookeeper metadata/znodes"),
+        _feature("schemas", "schemas", "schemas services/registry services/schema_log cli/commands/schema"),
+        _feature("zookeeper", "zookeeper", "services/zookeeper listeners/zookeeper metadata/znodes"),
         _feature(
             "connections",
             "connections quotas",
-            "listeners adapters/sockets wire broker/requests broker/responses broker/handlers/quotas.py broker/controller/mutation_quota.py",
+            "listeners adapters/sockets wire handlers/requests broker/responses handlers/apis/quotas.py "
+            "broker/controller/mutation_quota.py",
         ),
         _feature(
             "security",
             "security",
-            "security adapters/tls adapters/oauth.py broker/access broker/authorization listeners client/http_*.py "
-            "broker/handlers/acls.py broker/handlers/users.py broker/handlers/delegation_tokens.py "
+            "security adapters/tls adapters/oauth.py broker/access handlers/authorization listeners client/http_*.py "
+            "handlers/apis/acls.py handlers/apis/users.py handlers/apis/delegation_tokens.py "
             "metadata/decide/acls.py metadata/decide/users.py client/connection settings/security* adapters/sockets",
         ),
         _feature("lifecycle", "lifecycle deploying settings", f"{_DEPLOYMENT} broker/configs", "deploy"),
@@ -119,10 +126,10 @@ PARTS = with_pytest(
         _frozen(
             "frozen",
             "consumer_groups files guards overdue schedules transactions upkeep write_journal",
-            f"{_COORDINATORS} schedule broker/logs broker/schedules",
+            f"{_COORDINATORS} coordinators/rules/schedules broker/logs coordinators/schedules",
         ),
-        _frozen("frozen-stores", "backup tiers", f"{_STORES} broker/tiering broker/backup"),
-        _frozen("frozen-shares", "queues share_*", "share broker/shares"),
+        _frozen("frozen-stores", "backup tiers", f"{_STORES} services/tiering services/backup"),
+        _frozen("frozen-shares", "queues share_*", "coordinators/rules/shares coordinators/shares"),
         Part(
             "migration",
             tests="compatibility/test_migration*.py",
@@ -132,7 +139,10 @@ PARTS = with_pytest(
             "clients",
             tests=" ".join(f"conformance/test_{each}.py" for each in _CLIENTS),
             needs="clients-ci",
-            inputs=_inputs("wire/kafka listeners/clients security group share registry", "tests/conformance"),
+            inputs=_inputs(
+                "wire/kafka listeners/clients security coordinators/rules/groups coordinators/rules/shares services/registry",
+                "tests/conformance",
+            ),
         ),
         Part(
             "histories",
@@ -143,7 +153,8 @@ PARTS = with_pytest(
             ),
             needs="jars-kafka-4.4",
             inputs=_inputs(
-                f"wire/kafka broker/handlers broker/authorization {_COORDINATORS} share storage/cleanup",
+                f"wire/kafka handlers/apis handlers/authorization {_COORDINATORS} coordinators/rules/shares "
+                "storage/cleanup",
                 "tests/conformance/histories tests/conformance/pom.xml",
             ),
         ),
@@ -153,7 +164,8 @@ PARTS = with_pytest(
             tests="conformance",
             needs="jars-kafka-4.4",
             inputs=_inputs(
-                "wire operations/kafka_scripts security broker/links broker/tiering broker/zookeeper", "benchmarks"
+                "wire operations/kafka_scripts security services/links services/tiering services/zookeeper",
+                "benchmarks",
             ),
         ),
         Part(
@@ -178,7 +190,7 @@ PARTS = with_pytest(
             "stores",
             tests="integration/stores",
             needs=".tools/stores",
-            inputs=_inputs(f"{_STORES} storage/tier storage/backup broker/tiering broker/backup"),
+            inputs=_inputs(f"{_STORES} storage/tier storage/backup services/tiering services/backup"),
         ),
         Part("upgrade", tests="compatibility/test_upgrade.py"),
         Part(
@@ -192,7 +204,7 @@ PARTS = with_pytest(
             tests="conformance/programs",
             needs="jars-flink",
             inputs=_inputs(
-                "wire/kafka transaction broker/transactions",
+                "wire/kafka coordinators/rules/transactions coordinators/transactions",
                 below("tests/conformance", "conftest.py copying.py killing.py"),
             ),
         ),

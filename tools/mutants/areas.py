@@ -8,35 +8,39 @@ from collections.abc import Sequence
 from pathlib import Path
 
 AREAS = {
-    "authorization": "broker/authorization security/acls.py metadata/rights.py broker/schemas/callers.py "
-    "broker/zookeeper/guard.py broker/handlers/envelope.py broker/requests/nodes_only.py",
+    "authorization": "handlers/authorization security/acls.py metadata/rights.py services/schema_log/callers.py "
+    "services/zookeeper/guard.py handlers/apis/envelope.py handlers/requests/nodes_only.py",
     "replica": "storage/replica metadata/election.py broker/replication/answers.py broker/replication/isr.py "
     "broker/replication/truncations.py broker/replication/progress.py",
     "partition": "broker/partitions/partition.py broker/partitions/roles.py broker/partitions/fitness.py "
     "broker/partitions/head_rules.py broker/produce/commits.py "
     "storage/append/truncation.py broker/logs/log_remover.py broker/logs/found_logs.py broker/logs/flusher.py",
-    "transaction": "transaction storage/producers broker/transactions",
-    "group": "group",
-    "share": "share broker/shares/acknowledging.py broker/shares/dead_letters.py broker/shares/share_partition.py "
-    "broker/groups/share_states.py",
-    "coordinators": "broker/coordinators/log.py broker/coordinators/shards.py broker/groups/offset_writer.py "
-    "broker/groups/shard.py broker/groups/journal.py broker/shares/stored.py broker/shares/syncing.py "
-    "broker/shares/state_exchange.py broker/shares/gaps.py",
+    "transaction": "coordinators/rules/transactions storage/producers coordinators/transactions",
+    "group": "coordinators/rules/groups",
+    "share": "coordinators/rules/shares coordinators/shares/acknowledging.py coordinators/shares/dead_letters.py "
+    "coordinators/shares/share_partition.py "
+    "coordinators/groups/share_states.py",
+    "coordinators": "coordinators/common/log.py coordinators/common/shards.py coordinators/groups/offset_writer.py "
+    "coordinators/groups/shard.py coordinators/groups/journal.py coordinators/shares/stored.py "
+    "coordinators/shares/syncing.py "
+    "coordinators/shares/state_exchange.py coordinators/shares/gaps.py",
     "recovery": "storage/recovery storage/directory/opening.py broker/logs/damaged_copies.py",
     "journal": "storage/journal broker/logs/journal_*.py",
-    "cleanup": "storage/cleanup broker/logs/retention.py broker/tiering/*_retention.py broker/tiering/local_removal.py",
-    "garbage": "broker/object_store/garbage_*.py broker/object_store/ownership.py broker/object_store/store_clock.py "
-    "broker/backup/controller/live_objects.py",
-    "points": "storage/backup broker/backup/*/consistent_cut.py broker/backup/controller/point_*.py "
-    "broker/backup/controller/expiry.py broker/backup/controller/restore_plan.py metadata/decide/restores.py",
-    "restore": "broker/backup/controller/restore.py broker/backup/controller/restore_fill.py "
-    "broker/backup/controller/restore_retention.py broker/backup/controller/group_offsets.py "
-    "broker/backup/controller/backup_rounds.py broker/object_store/takeover.py metadata/applying/backups.py",
-    "links": "broker/links/controller/metadata/group_offsets.py broker/links/controller/metadata/topic_stopper.py "
-    "broker/links/leader/copied_offsets.py metadata/decide/link_rights.py",
-    "promotions": "broker/links/controller/promotion metadata/decide/promotions.py metadata/applying/mirroring.py "
+    "cleanup": "storage/cleanup broker/logs/retention.py services/tiering/*_retention.py "
+    "services/tiering/local_removal.py",
+    "garbage": "services/object_store/garbage_*.py services/object_store/ownership.py "
+    "services/object_store/store_clock.py "
+    "services/backup/controller/live_objects.py",
+    "points": "storage/backup services/backup/*/consistent_cut.py services/backup/controller/point_*.py "
+    "services/backup/controller/expiry.py services/backup/controller/restore_plan.py metadata/decide/restores.py",
+    "restore": "services/backup/controller/restore.py services/backup/controller/restore_fill.py "
+    "services/backup/controller/restore_retention.py services/backup/controller/group_offsets.py "
+    "services/backup/controller/backup_rounds.py services/object_store/takeover.py metadata/applying/backups.py",
+    "links": "services/links/controller/metadata/group_offsets.py services/links/controller/metadata/topic_stopper.py "
+    "services/links/leader/copied_offsets.py metadata/decide/link_rights.py",
+    "promotions": "services/links/controller/promotion metadata/decide/promotions.py metadata/applying/mirroring.py "
     "broker/partitions/mirror_rules.py",
-    "registry": "registry",
+    "registry": "services/registry",
     "commits": "client/losses.py client/outputs.py client/consumer/current.py client/consumer/iteration.py "
     "client/consumer/dispatch.py client/consumer/marking.py client/consumer/group/*commit*.py "
     "client/consumer/group/open_transactions.py client/transaction_outcome.py",

@@ -24,8 +24,6 @@ from benchmarks.stalls.links import breadth, demand
 from benchmarks.stalls.row import Row, ask, in_protocols, job, nothing
 from benchmarks.stalls.rows.http import call
 from benchmarks.stalls.scene import BACKUP, OBJECTS, PATIENCE_MS, Scene
-from raftkafka.broker.backup.controller.group_offsets import PARTS_MAX
-from raftkafka.broker.backup.controller.leader_requests import JOBS_MAX
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.model.api import backup_steps as steps
 from raftkafka.model.api.backup import (
@@ -39,6 +37,8 @@ from raftkafka.model.api.backup import (
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.backup import UNUSED_OFFSETS_MIN, RestoreState
+from raftkafka.services.backup.controller.group_offsets import PARTS_MAX
+from raftkafka.services.backup.controller.leader_requests import JOBS_MAX
 from raftkafka.storage.backup.names import DATA
 
 _GENERATION: Final = 10**9

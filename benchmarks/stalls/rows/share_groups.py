@@ -16,6 +16,7 @@ from benchmarks.stalls.rows.records import values
 from benchmarks.stalls.rows.topics import WIDE
 from benchmarks.stalls.scene import Scene
 from benchmarks.stalls.workers import joining, leaving, share_group
+from raftkafka.coordinators.rules.shares import snapshot
 from raftkafka.model.api.share_groups import (
     AlterShareGroupOffsets,
     DeleteShareGroupOffsets,
@@ -28,7 +29,6 @@ from raftkafka.model.api.share_groups import (
 )
 from raftkafka.model.api.share_state import ExchangeShareState, ShareStateRow
 from raftkafka.model.errors import ErrorCode
-from raftkafka.share import snapshot
 
 MEMBERS_MAX: Final = 1_000
 """The largest `group.share.max.size`."""

@@ -19,12 +19,12 @@ from benchmarks.stalls.row import Row, job
 from benchmarks.stalls.rows.records import values
 from benchmarks.stalls.scene import OBJECTS, PATIENCE_MS, Scene, until
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.tiering.segment_upload import PAGE_SEGMENTS
 from raftkafka.model.api.fetch import READ_COMMITTED, Fetch, FetchPartition
 from raftkafka.model.api.offsets import EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED, MAX_TIMESTAMP
 from raftkafka.model.api.tiers import AlterTiers
 from raftkafka.model.api.topics import CreateTopics, NewTopic
 from raftkafka.model.tiers import Head, HeadChange
+from raftkafka.services.tiering.segment_upload import PAGE_SEGMENTS
 from raftkafka.storage.replica.epochs import EpochHistory
 from raftkafka.storage.tier import formats, names
 

@@ -11,7 +11,6 @@ from benchmarks.stalls.rows.jobs import ordered
 from benchmarks.stalls.rows.records import delete_records, each, fetch, values
 from benchmarks.stalls.scene import PATIENCE_MS, Scene
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.tiering.head_commits import CHANGES_MAX
 from raftkafka.model.api.delete_records import DeleteRecords
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.model.api.offsets import (
@@ -26,6 +25,7 @@ from raftkafka.model.api.offsets import (
 )
 from raftkafka.model.api.tiers import AlterTiers, DescribeTiers
 from raftkafka.model.tiers import Head, HeadChange
+from raftkafka.services.tiering.head_commits import CHANGES_MAX
 
 
 async def _all_reach_the_end(scene: Scene, which: int) -> bool:

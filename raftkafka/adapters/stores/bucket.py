@@ -30,9 +30,9 @@ from raftkafka.adapters.stores.bucket_errors import (
     store_error,
 )
 from raftkafka.adapters.stores.probe import CannotFenceError, cannot_fence, is_of_probe, probe
-from raftkafka.broker.object_store.transfer_window import SMALL_BYTES, TransferWindow
 from raftkafka.model.text_files import text_of
 from raftkafka.ports.object_store import BadObjectError, Content, StoreError, Versioned
+from raftkafka.services.object_store.transfer_window import SMALL_BYTES, TransferWindow
 from raftkafka.settings.values import ObjectStoreSettings
 
 TIMEOUT_S: Final = 25.0

@@ -122,7 +122,7 @@ def group(name: str, bootstrap_server: str, timeout_ms: int, json: bool) -> None
     from raftkafka.client.admin.group_descriptions import SHARE, GroupDescription
     from raftkafka.client.admin.group_lag import groups_of
     from raftkafka.client.types import TopicPartition
-    from raftkafka.group.partition_of import partition_of
+    from raftkafka.coordinators.rules.groups.partition_of import partition_of
     from raftkafka.model.errors import ApiError, ErrorCode
     from raftkafka.model.topics import OFFSETS_TOPIC
     from raftkafka.operations.terminal.session import run, told_when_slow

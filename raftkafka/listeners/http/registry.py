@@ -13,7 +13,6 @@ from starlette.types import Receive, Scope, Send
 
 from raftkafka.broker.access.audit import visitor
 from raftkafka.broker.access.logins import CheckToken
-from raftkafka.broker.schemas.callers import Callers
 from raftkafka.listeners.http.access import Access
 from raftkafka.listeners.http.credentials import address_of, authorization_of, user_and_password
 from raftkafka.listeners.http.hosts import AllowedHosts
@@ -24,8 +23,9 @@ from raftkafka.model.errors import ApiError, LoginRefusedError, LoginUndecidedEr
 from raftkafka.model.frozen import frozen
 from raftkafka.ports.access import CONNECTION, Caller, TooManyFailuresError
 from raftkafka.ports.tls import Tls
-from raftkafka.registry.service import ANSWER_MAX_S, BODY_MAX_BYTES
 from raftkafka.schemas.errors import Code, RegistryError, refusal
+from raftkafka.services.registry.service import ANSWER_MAX_S, BODY_MAX_BYTES
+from raftkafka.services.schema_log.callers import Callers
 
 LIMITS: Final = HttpLimits(head_s=65.0, exchange_s=ANSWER_MAX_S + 30, idle_s=65.0, connections_max=4096)
 """A client's pool should drop an idle connection before the server does."""

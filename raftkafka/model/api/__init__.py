@@ -30,10 +30,10 @@ pipelined requests, the guard for nodes, the forwarding to the controller, the r
            topics: tuple[PausedTopic, ...]
 
    `refusals.py` has the rule by which a row is refused. Override `Request.refusal` if the response has another shape.
-2. Serve it. With `ServedBy.RECEIVER`, add a handler to the `routes` of a module in `broker/handlers/`. With
+2. Serve it. With `ServedBy.RECEIVER`, add a handler to the `routes` of a module in `handlers/apis/`. With
    `ServedBy.CONTROLLER`, add a route to a service of the controller; it needs a handler only to audit or to wait for the image.
    If the image alone decides it, write a function in `metadata/decide/`, and add a row to `PlainChanges`.
-3. Give it a row in `RULES` of `broker/authorization/table.py`. If the controller serves it, that row is `at_controller`, and
+3. Give it a row in `RULES` of `handlers/authorization/table.py`. If the controller serves it, that row is `at_controller`, and
    the rule stands in `CONTROLLER_RULES`. `rules.py` has the rules: `on_each` is for rows that are names.
 4. If Kafka's clients send it, add its layouts to `wire/kafka/apis.py`.
 

@@ -45,7 +45,7 @@ class SentBy(Enum):
     """Which callers a node accepts a request from."""
 
     ANYONE = auto()
-    """Nodes, and clients that have the rights of the API's row in `broker/authorization/table.py`."""
+    """Nodes, and clients that have the rights of the API's row in `handlers/authorization/table.py`."""
     NODES = auto()
     """Only an authenticated node, and only with its own id in the field `broker_id`."""
     NODES_FOR_CLIENTS = auto()

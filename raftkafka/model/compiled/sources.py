@@ -25,7 +25,7 @@ SOURCES = (
     "raftkafka.broker.produce.producing",
     "raftkafka.broker.produce.row_checks",
     "raftkafka.client.producer.appending",
-    "raftkafka.group.commits",
+    "raftkafka.coordinators.rules.groups.commits",
     "raftkafka.listeners.clients.driver.commit",
     "raftkafka.listeners.clients.driver.driver",
     "raftkafka.listeners.clients.driver.fetch",

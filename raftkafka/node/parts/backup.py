@@ -7,16 +7,16 @@ from typing import TYPE_CHECKING, get_args
 
 from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.controller.service import Routes, Served, Service, Submit
-from raftkafka.broker.requests.services import Services
+from raftkafka.handlers.requests.services import Services
 from raftkafka.model.api import Response
 from raftkafka.model.api.backup import BackupRequest, DescribeBackup, DescribeBackupResponse
 from raftkafka.model.api.backup_steps import BackupStep, CutLogsResponse
 from raftkafka.model.backup import NO_BACKUP
 
 if TYPE_CHECKING:
-    from raftkafka.broker.backup.service import BackupService
     from raftkafka.broker.partitions.partition import Partition
-    from raftkafka.broker.tiering.service import Tiering
+    from raftkafka.services.backup.service import BackupService
+    from raftkafka.services.tiering.service import Tiering
 
 
 class BackupPart(Service):
@@ -34,8 +34,8 @@ class BackupPart(Service):
 
     def _service(self) -> BackupService:
         if self.built is None:
-            from raftkafka.broker.backup.service import BackupService
             from raftkafka.node.parts.tiering import open_store
+            from raftkafka.services.backup.service import BackupService
 
             object_store = None if self._tiering is None else self._tiering.store
             self.built = BackupService(self._services, self._context, object_store, open_store, self._begin_repair)
@@ -44,7 +44,7 @@ class BackupPart(Service):
         return self.built
 
     async def _begin_repair(self, partition: Partition) -> None:
-        from raftkafka.broker.tiering.repair_on_request import begin_repair
+        from raftkafka.services.tiering.repair_on_request import begin_repair
 
         assert self._tiering is not None, "only a node with a store uploads"
         await begin_repair(self._tiering, partition)
@@ -64,7 +64,7 @@ class BackupPart(Service):
     async def save_last_point(self, *, has_majority: Callable[[], bool]) -> None:
         """Call this before an orderly stop, while the node still leads its partitions. It waits a few seconds at most."""
         if self._services.settings.object_store.backup_enable and self._services.has_started():
-            from raftkafka.broker.backup.last_point import save_last_point
+            from raftkafka.services.backup.last_point import save_last_point
 
             self._has_majority = has_majority
             await save_last_point(self._services, save_here=self._service().save_now, has_majority=has_majority)
@@ -86,7 +86,7 @@ class BackupPart(Service):
 
     async def step(self, request: BackupStep) -> Response:
         """Take a step that the controller asks of this node, or save the restore point that a stopping node asks for."""
-        from raftkafka.broker.backup.last_point import asks_for_point
+        from raftkafka.services.backup.last_point import asks_for_point
 
         if asks_for_point(request):
             await self._service().save_now()

@@ -8,17 +8,16 @@ from typing import TYPE_CHECKING
 
 from raftkafka.adapters.system.allocator import release_free_memory
 from raftkafka.broker.fetch.memory import FetchMemory
-from raftkafka.broker.links.leader.copiers import Copiers
 from raftkafka.broker.membership.catch_up import CatchUp
 from raftkafka.broker.membership.file_watch import FileWatch
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.requests.client_quotas import ClientQuotas
-from raftkafka.broker.requests.readiness import Readiness
-from raftkafka.broker.requests.services import Services
-from raftkafka.broker.transactions.producer_ids import ProducerIds
-from raftkafka.broker.transactions.statistics import TransactionStatisticsReader
-from raftkafka.broker.transactions.verifying import Verifier
+from raftkafka.coordinators.transactions.producer_ids import ProducerIds
+from raftkafka.coordinators.transactions.statistics import TransactionStatisticsReader
+from raftkafka.coordinators.transactions.verifying import Verifier
+from raftkafka.handlers.requests.client_quotas import ClientQuotas
+from raftkafka.handlers.requests.readiness import Readiness
+from raftkafka.handlers.requests.services import Services
 from raftkafka.model.frozen import frozen
 from raftkafka.model.ids import NO_BROKER_EPOCH
 from raftkafka.node.parts.backup import BackupPart
@@ -31,10 +30,11 @@ from raftkafka.node.parts.security import Security
 from raftkafka.node.parts.shares import build_shares
 from raftkafka.node.parts.transactions import build_transactions
 from raftkafka.node.start_files import StartFiles
+from raftkafka.services.links.leader.copiers import Copiers
 
 if TYPE_CHECKING:
-    from raftkafka.broker.object_store.service import StoreService
-    from raftkafka.broker.tiering.service import Tiering
+    from raftkafka.services.object_store.service import StoreService
+    from raftkafka.services.tiering.service import Tiering
 
 
 @frozen
@@ -161,8 +161,8 @@ def build_broker(given: Given, member: Member, security: Security) -> Broker:
     object_store: StoreService | None = None
     tiering: Tiering | None = None
     if settings.object_store.is_enabled:
-        from raftkafka.broker.tiering.report import Report
         from raftkafka.node.parts.tiering import build_tiering
+        from raftkafka.services.tiering.report import Report
 
         was_shut_down = member.log_dirs.found.previous_broker_epoch != NO_BROKER_EPOCH
         object_store, tiering = build_tiering(given, services, member.live, was_shut_down=was_shut_down)

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from uuid import UUID
 
-from raftkafka.broker.coordinators.internal_topic import InternalTopic
-from raftkafka.broker.groups.coordinator import GroupCoordinator
-from raftkafka.broker.groups.offsets_topic import offsets_topic
+from raftkafka.coordinators.common.internal_topic import InternalTopic
+from raftkafka.coordinators.groups.coordinator import GroupCoordinator
+from raftkafka.coordinators.groups.offsets_topic import offsets_topic
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.raft import Raft, voters_left
 

@@ -11,10 +11,10 @@ from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.cleaner import LogCleaner
 from raftkafka.broker.membership.file_watch import LOOK_INTERVAL_S
 from raftkafka.broker.replication.isr import IsrProposer
-from raftkafka.broker.requests.services import Services
-from raftkafka.broker.shares import backlogs, holds
-from raftkafka.broker.shares.shares import TIDY_INTERVAL_S
 from raftkafka.broker.turns import in_slices
+from raftkafka.coordinators.shares import backlogs, holds
+from raftkafka.coordinators.shares.shares import TIDY_INTERVAL_S
+from raftkafka.handlers.requests.services import Services
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.member import Member
 from raftkafka.settings.values import FlushPolicy

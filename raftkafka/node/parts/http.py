@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from raftkafka.adapters.metrics.prometheus import PrometheusProbe
 from raftkafka.broker.access.audit import visitor
 from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.requests.services import Services
+from raftkafka.handlers.requests.services import Services
 from raftkafka.listeners.http.access import USER, Access
 from raftkafka.model.context import ANONYMOUS, CONSOLE_CLIENT_ID
 from raftkafka.model.rights import (
@@ -27,9 +27,9 @@ from raftkafka.settings.validate import is_loopback
 from raftkafka.settings.values import Settings
 
 if TYPE_CHECKING:
-    from raftkafka.broker.caller_view import CallerViews, View
     from raftkafka.client.connection.pool import Channel, Connect
     from raftkafka.console.node import ConnectAs
+    from raftkafka.handlers.caller_view import CallerViews, View
     from raftkafka.listeners.http.app import Console
     from raftkafka.listeners.http.server import HttpServer
     from raftkafka.node.parts.own_listener import OwnListener
@@ -80,7 +80,7 @@ def http_port(
 
     @cache
     def views() -> CallerViews:
-        from raftkafka.broker.caller_view import CallerViews
+        from raftkafka.handlers.caller_view import CallerViews
 
         return CallerViews(services, security.authorizer, probe)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from raftkafka.broker.requests.services import Services
+from raftkafka.handlers.requests.services import Services
 from raftkafka.listeners.clients.context import Dispatch
 from raftkafka.listeners.clients.driver.node import Observer
 from raftkafka.model.context import RequestContext

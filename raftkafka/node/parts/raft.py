@@ -15,7 +15,6 @@ from raftkafka.broker.controller.context import ControllerContext
 from raftkafka.broker.controller.controller import Controller, Guard
 from raftkafka.broker.controller.disk_watch import DiskWatch
 from raftkafka.broker.controller.queue import ControllerQueue
-from raftkafka.broker.links.controller.service import Links
 from raftkafka.broker.membership.controller_channel import ControllerChannel
 from raftkafka.broker.membership.own_history import OwnHistory, landmarks_of
 from raftkafka.model.frozen import frozen
@@ -25,6 +24,7 @@ from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.security import CONTROLLER, Security
 from raftkafka.ports.registry import SchemaCheck
 from raftkafka.ports.source import Sources
+from raftkafka.services.links.controller.service import Links
 from raftkafka.wire.native import envelope
 
 CONNECT_TIMEOUT_S: Final = 1.0
@@ -133,7 +133,7 @@ def build_raft(
 
 def _schema_check(verdicts: dict[int, str]) -> SchemaCheck:
     """Few nodes ever check a link that brings a registry, so its modules load here."""
-    from raftkafka.registry.schema_check import SourceSchemas
+    from raftkafka.services.registry.schema_check import SourceSchemas
 
     return SourceSchemas(verdicts)
 
@@ -142,7 +142,7 @@ def _guard(given: Given, security: Security) -> Guard | None:
     if security.authorizer is None:
         return None
     # Imported only when authorization is enabled.
-    from raftkafka.broker.authorization.changes import ChangeRights
+    from raftkafka.handlers.authorization.changes import ChangeRights
 
     return ChangeRights(authorizer=security.authorizer, settings=given.settings)
 
@@ -152,7 +152,7 @@ def _controller_queue(given: Given, consensus: RaftConsensus, tracing: Tracing |
     more = {}
     if tracing is not None:
         # Loaded only where requests are traced.
-        from raftkafka.broker.requests.tracing import TracedControllerQueue
+        from raftkafka.handlers.requests.tracing import TracedControllerQueue
 
         kind, more = TracedControllerQueue, {"tracer": tracing.tracer}
     return kind(

@@ -5,10 +5,8 @@ A node imports this module only if one of the two is set.
 
 from __future__ import annotations
 
-from raftkafka.broker.authorization.authorizer import Latched
-from raftkafka.broker.requests.services import Services
-from raftkafka.broker.schemas.callers import Callers
-from raftkafka.broker.schemas.log import SchemaLog
+from raftkafka.handlers.authorization.authorizer import Latched
+from raftkafka.handlers.requests.services import Services
 from raftkafka.listeners.http.access import Access
 from raftkafka.listeners.http.hosts import allowed_hosts
 from raftkafka.listeners.http.registry import LIMITS, Logins, RegistryApp
@@ -16,9 +14,11 @@ from raftkafka.listeners.http.server import HttpServer
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.http import Users
 from raftkafka.node.parts.security import Security
-from raftkafka.registry.service import RegistryService
 from raftkafka.schemas.remote import RemoteRegistry
 from raftkafka.schemas.sandbox import require_libraries
+from raftkafka.services.registry.service import RegistryService
+from raftkafka.services.schema_log.callers import Callers
+from raftkafka.services.schema_log.log import SchemaLog
 from raftkafka.settings.validate import has_logins, is_loopback
 from raftkafka.settings.values import Listener
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from raftkafka.broker.handlers import all_routes
-from raftkafka.broker.links.routes import routes as link_routes
-from raftkafka.broker.requests.services import Routes, Services
-from raftkafka.broker.schemas.routes import routes as schema_routes
+from raftkafka.handlers.apis import all_routes
+from raftkafka.handlers.requests.services import Routes, Services
+from raftkafka.services.links.routes import routes as link_routes
+from raftkafka.services.schema_log.routes import routes as schema_routes
 
 
 def build_routes(services: Services) -> Routes:

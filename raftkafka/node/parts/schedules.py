@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.schedules.clocks import Clocks
-from raftkafka.broker.schedules.delivery import DeliveryParts
-from raftkafka.broker.schedules.receiving import Receiver
-from raftkafka.broker.schedules.scratch import Scratches
-from raftkafka.broker.schedules.sending import Sender
-from raftkafka.broker.schedules.table import Schedules
-from raftkafka.broker.transactions.producer_ids import ProducerIds
+from raftkafka.coordinators.schedules.clocks import Clocks
+from raftkafka.coordinators.schedules.delivery import DeliveryParts
+from raftkafka.coordinators.schedules.receiving import Receiver
+from raftkafka.coordinators.schedules.scratch import Scratches
+from raftkafka.coordinators.schedules.sending import Sender
+from raftkafka.coordinators.schedules.table import Schedules
+from raftkafka.coordinators.transactions.producer_ids import ProducerIds
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.raft import Raft, voters_left
 

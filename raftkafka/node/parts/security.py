@@ -22,9 +22,9 @@ if TYPE_CHECKING:
     from raftkafka.adapters.tls.renewal import Duties
     from raftkafka.broker.access.logins import ClientLogins
     from raftkafka.broker.access.passwords import Freshness, Passwords
-    from raftkafka.broker.authorization.authorizer import Authorizer
-    from raftkafka.broker.authorization.permits import Permits
-    from raftkafka.broker.requests.services import Services
+    from raftkafka.handlers.authorization.authorizer import Authorizer
+    from raftkafka.handlers.authorization.permits import Permits
+    from raftkafka.handlers.requests.services import Services
 
 CONTROLLER: Final = "CONTROLLER"
 
@@ -43,8 +43,8 @@ class Security:
         if self.authorizer is None:
             return None
         # Imported only when authorization is enabled.
-        from raftkafka.broker.authorization.authorizer import Latched
-        from raftkafka.broker.authorization.permits import Permits
+        from raftkafka.handlers.authorization.authorizer import Latched
+        from raftkafka.handlers.authorization.permits import Permits
 
         return Permits(
             authorizer=self.authorizer, store=given.store, settings=given.settings, is_current=Latched(is_current)
@@ -60,7 +60,7 @@ def build_security(given: Given, *, services: Callable[[], Services]) -> Securit
         tls = _listeners_tls(settings)
     authorizer: Authorizer | None = None
     if settings.authorizer.enabled:
-        from raftkafka.broker.authorization.authorizer import Authorizer
+        from raftkafka.handlers.authorization.authorizer import Authorizer
 
         authorizer = Authorizer(settings=settings.authorizer, store=given.store, now=given.now)
     logins = {name: _logins(given, each, freshness) for name, each in settings.sasl}

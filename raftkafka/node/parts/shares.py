@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from raftkafka.broker.configs.live_settings import LiveSettings
-from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.shares.calls import Calls
-from raftkafka.broker.shares.dead_letters import DeadLetters
-from raftkafka.broker.shares.descriptions import ShareDescriptions
-from raftkafka.broker.shares.holds import Holds
-from raftkafka.broker.shares.reminders import Reminders
-from raftkafka.broker.shares.sessions import Sessions
-from raftkafka.broker.shares.shares import Shares
-from raftkafka.broker.shares.state_exchange import StateLink
-from raftkafka.broker.shares.table import ShareTable
+from raftkafka.coordinators.groups.coordinator import GroupCoordinator
+from raftkafka.coordinators.shares.calls import Calls
+from raftkafka.coordinators.shares.dead_letters import DeadLetters
+from raftkafka.coordinators.shares.descriptions import ShareDescriptions
+from raftkafka.coordinators.shares.holds import Holds
+from raftkafka.coordinators.shares.reminders import Reminders
+from raftkafka.coordinators.shares.sessions import Sessions
+from raftkafka.coordinators.shares.shares import Shares
+from raftkafka.coordinators.shares.state_exchange import StateLink
+from raftkafka.coordinators.shares.table import ShareTable
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.raft import Raft
 

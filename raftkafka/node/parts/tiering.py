@@ -13,14 +13,14 @@ from raftkafka.adapters.disk.os_disk import OsDisk
 from raftkafka.adapters.stores.directory import DirectoryStore
 from raftkafka.adapters.system.place import place_of
 from raftkafka.broker.configs.live_settings import LiveSettings
-from raftkafka.broker.object_store.service import StoreService
-from raftkafka.broker.requests.services import Services
-from raftkafka.broker.tiering.service import Tiering
+from raftkafka.handlers.requests.services import Services
 from raftkafka.model.errors import ConfigurationError
 from raftkafka.model.text_files import text_of
 from raftkafka.node.home import RecordedHome
 from raftkafka.node.parts.given import Given
 from raftkafka.ports.object_store import ObjectStore
+from raftkafka.services.object_store.service import StoreService
+from raftkafka.services.tiering.service import Tiering
 from raftkafka.settings.values import ObjectStoreSettings
 
 

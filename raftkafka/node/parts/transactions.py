@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
-from raftkafka.broker.coordinators.internal_topic import InternalTopic
-from raftkafka.broker.groups.coordinator import GroupCoordinator
 from raftkafka.broker.partitions.replicas import ReplicaTable
-from raftkafka.broker.transactions.coordinator import TransactionCoordinator
-from raftkafka.broker.transactions.marker_writing import MarkerWriter
-from raftkafka.broker.transactions.statistics import CountingMarkerSender, TransactionStatisticsReader
 from raftkafka.broker.turns import in_slices
+from raftkafka.coordinators.common.internal_topic import InternalTopic
+from raftkafka.coordinators.groups.coordinator import GroupCoordinator
+from raftkafka.coordinators.transactions.coordinator import TransactionCoordinator
+from raftkafka.coordinators.transactions.marker_writing import MarkerWriter
+from raftkafka.coordinators.transactions.statistics import CountingMarkerSender, TransactionStatisticsReader
 from raftkafka.metadata.changes import Changes
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.topics import NewTopic

@@ -6,15 +6,15 @@ import hmac
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from raftkafka.broker.zookeeper.service import ZooKeeperService
 from raftkafka.listeners.zookeeper.server import ZooKeeperLimits, ZooKeeperServer
 from raftkafka.model.zookeeper.sessions import PASSWORD_BYTES
 from raftkafka.node.parts.given import Given
 from raftkafka.node.parts.raft import Raft
 from raftkafka.node.parts.security import Security
+from raftkafka.services.zookeeper.service import ZooKeeperService
 
 if TYPE_CHECKING:
-    from raftkafka.broker.zookeeper.guard import ZooKeeperGuard
+    from raftkafka.services.zookeeper.guard import ZooKeeperGuard
 
 
 def build_zookeeper_port(
@@ -80,6 +80,6 @@ def build_zookeeper_port(
 def _guard(given: Given, security: Security, listener: str) -> ZooKeeperGuard | None:
     if security.authorizer is None:
         return None
-    from raftkafka.broker.zookeeper.guard import ZooKeeperGuard
+    from raftkafka.services.zookeeper.guard import ZooKeeperGuard
 
     return ZooKeeperGuard(authorizer=security.authorizer, passwords=security.passwords({}), listener=listener)

@@ -12,7 +12,9 @@ from dataclasses import replace
 from functools import cache, cached_property
 from typing import Final
 
-from raftkafka.group.partition_of import partition_of
+from raftkafka.coordinators.rules.groups.partition_of import partition_of
+from raftkafka.coordinators.rules.transactions import records as transaction_records
+from raftkafka.coordinators.rules.transactions.transaction import TopicPartitionTuple, Transaction, TransactionState
 from raftkafka.model.encoding.kafka_types import Reader
 from raftkafka.model.errors import ProtocolError, StartupError
 from raftkafka.model.topics import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
@@ -23,8 +25,6 @@ from raftkafka.record.build import encode_records
 from raftkafka.record.header import COMPRESSION_MASK, read_header, stamp
 from raftkafka.record.iterate import Record, decode_pairs, decode_records
 from raftkafka.record.rewrite import raw_records, rebuild, section_of
-from raftkafka.transaction import records as transaction_records
-from raftkafka.transaction.transaction import TopicPartitionTuple, Transaction, TransactionState
 
 _UNFINISHED = frozenset({TransactionState.ONGOING, TransactionState.PREPARE_COMMIT, TransactionState.PREPARE_ABORT})
 _ADOPTED_GROUP_KEYS: Final = frozenset({0, 1, 2, 3, 6})

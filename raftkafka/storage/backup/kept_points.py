@@ -2,7 +2,7 @@
 
 Layer 2, pure. Invariants: the newest complete restore point stays, however old it is. A clock alone drops none: an
 age is measured by a monotonic clock, or else the count of rounds must confirm it. This module deletes nothing:
-`broker/object_store/garbage_collection.py` deletes the objects that only dropped restore points needed.
+`services/object_store/garbage_collection.py` deletes the objects that only dropped restore points needed.
 """
 
 from __future__ import annotations

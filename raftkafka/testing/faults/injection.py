@@ -13,8 +13,8 @@ from functools import partial
 from typing import Any, Final
 
 from raftkafka.broker.metadata_store import MetadataStore
-from raftkafka.broker.requests.services import Outcome
 from raftkafka.broker.responses.partial_refusals import after, refuse_rows
+from raftkafka.handlers.requests.services import Outcome
 from raftkafka.listeners.clients.context import Dispatch
 from raftkafka.model.api import Request, Response
 from raftkafka.model.api.cluster import Metadata

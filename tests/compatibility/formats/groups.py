@@ -6,8 +6,8 @@ from dataclasses import replace
 from struct import Struct
 from typing import Any, Final
 
-from raftkafka.group import records
-from raftkafka.group.consumer import codec, values
+from raftkafka.coordinators.rules.groups import records
+from raftkafka.coordinators.rules.groups.consumer import codec, values
 from raftkafka.model import consumer_protocol
 from raftkafka.model.api.group_members import JoinGroupProtocol
 from raftkafka.model.consumer_protocol import Assignment, Subscription

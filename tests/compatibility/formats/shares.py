@@ -5,14 +5,21 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any, Final
 
-from raftkafka.group.share import records
-from raftkafka.group.share.records import ChangePlace, Kind, Profile, ShareRecord, StoredChange, StoredState
+from raftkafka.coordinators.rules.groups.share import records
+from raftkafka.coordinators.rules.groups.share.records import (
+    ChangePlace,
+    Kind,
+    Profile,
+    ShareRecord,
+    StoredChange,
+    StoredState,
+)
+from raftkafka.coordinators.rules.shares import snapshot
+from raftkafka.coordinators.rules.shares.deliveries import Deliveries
+from raftkafka.coordinators.rules.shares.losses import Losses
+from raftkafka.coordinators.rules.shares.spans import Span, State
 from raftkafka.model.ids import GroupId, LeaderEpoch, PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.model.share_snapshots import applied
-from raftkafka.share import snapshot
-from raftkafka.share.deliveries import Deliveries
-from raftkafka.share.losses import Losses
-from raftkafka.share.spans import Span, State
 from tests.compatibility.formats.groups import key_and_value, write_record
 from tests.compatibility.formats.kinds import Format
 

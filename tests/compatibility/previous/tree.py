@@ -29,9 +29,46 @@ CANDIDATES: Final = {
 }
 """The areas of the manual, with the patterns of the tests that run them, below tests/manual/."""
 MOVED: Final = {
-    "raftkafka.cli.cluster_choice import VARIABLES": "raftkafka.operations.cluster_variables import VARIABLES"
+    "cli.cluster_choice import VARIABLES": "operations.cluster_variables import VARIABLES",
+    "broker.authorization": "handlers.authorization",
+    "broker.backup": "services.backup",
+    "broker.caller_view": "handlers.caller_view",
+    "broker.coordinators": "coordinators.common",
+    "broker.groups": "coordinators.groups",
+    "broker.handlers": "handlers.apis",
+    "broker.links": "services.links",
+    "broker.object_store": "services.object_store",
+    "broker.requests": "handlers.requests",
+    "broker.schedules": "coordinators.schedules",
+    "broker.schemas": "services.schema_log",
+    "broker.shares": "coordinators.shares",
+    "broker.statistics": "handlers.statistics",
+    "broker.tiering": "services.tiering",
+    "broker.transactions": "coordinators.transactions",
+    "broker.zookeeper": "services.zookeeper",
+    "capture": "operations.capture",
+    "client.source": "adapters.source",
+    "client_properties.files": "operations.client_properties.files",
+    "client_properties.security": "operations.client_properties.security",
+    "compiled": "model.compiled",
+    "group": "coordinators.rules.groups",
+    "group.consumer_protocol": "model.consumer_protocol",
+    "kafka_scripts": "operations.kafka_scripts",
+    "offline": "operations.offline",
+    "registry": "services.registry",
+    "replica": "storage.replica",
+    "replica.fetch_session": "model.fetch_session",
+    "schedule": "coordinators.rules.schedules",
+    "share": "coordinators.rules.shares",
+    "sockets": "adapters.sockets",
+    "terminal": "operations.terminal",
+    "text_formats": "operations.text_formats",
+    "transaction": "coordinators.rules.transactions",
 }
-"""The undocumented names that the old tests/support imports, at their old and their present place."""
+"""The undocumented names that the old tests import, at their old and their present place below `raftkafka`.
+
+An entry also applies to all that begins with it, unless a longer one does.
+"""
 UNUSED: Final = ("partitions/leading_node.py", "partitions/plain_frames.py", "protocol/plain_fetches.py")
 """The files of the old tests/support that import what is gone, and that no test of the manual needs."""
 PYTEST_SETTINGS: Final = "previous.toml"
@@ -64,11 +101,12 @@ def follow_moves(tree: Path) -> None:
     """Only the scaffolding is edited. The pages and the examples must run as they were released."""
     for name in UNUSED:
         (tree / "tests" / "support" / name).unlink()
-    for file in (tree / "tests" / "support").rglob("*.py"):
-        text = file.read_text(encoding="utf-8")
-        for old, new in MOVED.items():
-            text = text.replace(old, new)
-        file.write_text(text, encoding="utf-8")
+    names = "|".join([re.escape(each) for each in sorted(MOVED, key=len, reverse=True)])
+    moved = re.compile(rf"(?<=\braftkafka\.)(?:{names})\b")
+    for folder in ("support", "manual/alerts", "manual/runbooks"):
+        for file in (tree / "tests" / folder).rglob("*.py"):
+            text = moved.sub(lambda found: MOVED[found[0]], file.read_text(encoding="utf-8"))
+            file.write_text(text, encoding="utf-8")
 
 
 def environment_of(tree: Path) -> dict[str, str]:

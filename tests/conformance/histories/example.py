@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Self
 
-from raftkafka.broker.shares.shares import TIDY_INTERVAL_S
+from raftkafka.coordinators.shares.shares import TIDY_INTERVAL_S
 from tests.conformance.histories.client import Answer
 from tests.conformance.histories.recording import Recording, changed, recorded
 from tests.conformance.histories.step import from_json

@@ -45,13 +45,13 @@ BEYOND_CORE: Final = (
     "tests/unit/operations/terminal",
     "tests/integration/stores/test_failures.py",
     # The extras.
-    "tests/unit/registry",
+    "tests/unit/services/registry",
     "tests/integration/zookeeper/test_zookeeper.py",
 )
 """The code that depends most on these libraries. Its tests of the level `long` run too."""
 TRACING: Final = (
     "tests/unit/adapters/test_tracing.py",
-    "tests/unit/broker/requests/test_tracing.py",
+    "tests/unit/handlers/requests/test_tracing.py",
     "tests/unit/client/test_tracing.py",
     "tests/integration/metrics/test_tracing.py",
 )
@@ -70,7 +70,7 @@ class Environment:
 ENVIRONMENTS: Final = (
     Environment(
         lowest=("runtime", "registry", "zookeeper"),
-        tests={"core": (), "long": BEYOND_CORE, "release": ("tests/unit/registry/test_formats.py",)},
+        tests={"core": (), "long": BEYOND_CORE, "release": ("tests/unit/services/registry/test_formats.py",)},
     ),
     # The lowest OpenTelemetry needs an older protobuf than the registry does.
     Environment(lowest=("runtime", "otel"), without=("registry",), tests={"core,long": TRACING}),

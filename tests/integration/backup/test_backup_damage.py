@@ -6,12 +6,12 @@ from itertools import product
 
 import pytest
 
-from raftkafka.broker.backup.controller import backup_rounds as rounds
-from raftkafka.broker.backup.controller import point_chain
-from raftkafka.broker.backup.controller.damage_check import DamageCheck
-from raftkafka.broker.backup.leader import upload as saving
 from raftkafka.client import Admin, ApiError, ErrorCode, Producer, TopicPartition
 from raftkafka.model.backup import RestoreState
+from raftkafka.services.backup.controller import backup_rounds as rounds
+from raftkafka.services.backup.controller import point_chain
+from raftkafka.services.backup.controller.damage_check import DamageCheck
+from raftkafka.services.backup.leader import upload as saving
 from raftkafka.testing import Cluster
 from tests.support.backups import (
     contents,

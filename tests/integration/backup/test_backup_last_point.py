@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.backup import last_point, unsaved
-from raftkafka.broker.backup.controller.point_chain import PointChain
 from raftkafka.client import Admin
+from raftkafka.services.backup import last_point, unsaved
+from raftkafka.services.backup.controller.point_chain import PointChain
 from raftkafka.testing import Cluster
 from tests.support.backups import contents, numbered, restore, source_in, with_backup, write
 

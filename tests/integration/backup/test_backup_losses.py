@@ -2,8 +2,8 @@
 
 import pytest
 
-from raftkafka.broker.backup.controller import object_check
 from raftkafka.client import Admin
+from raftkafka.services.backup.controller import object_check
 from raftkafka.testing import Cluster
 from tests.support.backups import contents, numbered, restore, with_backup, write
 from tests.support.stores.tiers import TIERED, objects_in

@@ -8,10 +8,10 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.backup.controller import completeness
 from raftkafka.client import AclBinding, AclOperation, AclResourceType, Admin, ApiError, ErrorCode, TopicPartition
 from raftkafka.model.api.backup import BackupSource
 from raftkafka.model.backup import RestoreState
+from raftkafka.services.backup.controller import completeness
 from raftkafka.testing import Cluster
 from tests.support.backups import (
     assert_refused,

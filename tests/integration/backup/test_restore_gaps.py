@@ -6,11 +6,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from raftkafka.broker.backup.controller import backup_rounds, restore_start
-from raftkafka.broker.backup.controller.restore_fill import Fills
-from raftkafka.broker.backup.leader import upload as saving
 from raftkafka.client import Admin, ConfigResource, ErrorCode, Producer, ResourceType, TopicPartition
 from raftkafka.model.backup import RestoreState
+from raftkafka.services.backup.controller import backup_rounds, restore_start
+from raftkafka.services.backup.controller.restore_fill import Fills
+from raftkafka.services.backup.leader import upload as saving
 from raftkafka.storage.tier.formats import decode_index
 from raftkafka.testing import Cluster
 from tests.support.backups import (

@@ -6,9 +6,9 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.backup.controller import empty_topics
 from raftkafka.client import Admin, ErrorCode
 from raftkafka.model.backup import RestoreState
+from raftkafka.services.backup.controller import empty_topics
 from raftkafka.testing import Cluster
 from tests.support.backups import (
     assert_refused,

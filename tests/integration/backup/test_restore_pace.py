@@ -8,12 +8,12 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from raftkafka.broker.backup.controller import restore_retention
-from raftkafka.broker.backup.leader import restore_fill as filling
-from raftkafka.broker.backup.leader import upload as saving
-from raftkafka.broker.backup.leader.restored_log import LogFill
-from raftkafka.broker.backup.reader import BackupReader
 from raftkafka.client import Admin, Producer
+from raftkafka.services.backup.controller import restore_retention
+from raftkafka.services.backup.leader import restore_fill as filling
+from raftkafka.services.backup.leader import upload as saving
+from raftkafka.services.backup.leader.restored_log import LogFill
+from raftkafka.services.backup.reader import BackupReader
 from raftkafka.testing import Cluster
 from tests.support.backups import restore, until_saved, with_backup
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 
-from raftkafka.broker.backup.controller import restore_forecast, restore_plan
 from raftkafka.client import (
     AclBinding,
     AclOperation,
@@ -18,6 +17,7 @@ from raftkafka.client import (
 )
 from raftkafka.model.api.backup import BackupSource
 from raftkafka.model.backup import EXPIRING_NOTE
+from raftkafka.services.backup.controller import restore_forecast, restore_plan
 from raftkafka.testing import Cluster
 from tests.support.backups import (
     assert_refused,

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.broker.backup.controller import restore as restoring
-from raftkafka.broker.backup.controller.restore_fill import Fills
-from raftkafka.broker.backup.leader.restored_log import LogFill
 from raftkafka.broker.jobs import problems
 from raftkafka.broker.jobs.problems import Symptom, node_problems
 from raftkafka.client import Admin, Producer
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.services.backup.controller import restore as restoring
+from raftkafka.services.backup.controller.restore_fill import Fills
+from raftkafka.services.backup.leader.restored_log import LogFill
 from raftkafka.testing import Cluster
 from tests.support.backups import until_saved, with_backup
 from tests.support.waiting import eventually

@@ -18,7 +18,7 @@ async def main():
             async with Producer(cluster.bootstrap, transactional_id="x") as producer, producer.transaction():
                 await producer.send("t", b"x")
             await admin.describe_backup()
-        print([each in sys.modules for each in ("raftkafka.broker.backup", "raftkafka.storage.backup")])
+        print([each in sys.modules for each in ("raftkafka.services.backup", "raftkafka.storage.backup")])
 
 asyncio.run(main())
 """

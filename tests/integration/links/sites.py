@@ -6,10 +6,10 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from raftkafka.broker.links.controller import link_controller
-from raftkafka.broker.links.controller.metadata import topic_stopper
 from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.model.api.links import LinkSettings
+from raftkafka.services.links.controller import link_controller
+from raftkafka.services.links.controller.metadata import topic_stopper
 from raftkafka.testing import Cluster
 from tests.support.waiting import eventually
 

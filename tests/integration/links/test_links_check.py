@@ -9,10 +9,10 @@ import pytest
 
 from raftkafka.adapters.source.cluster import OtherCluster
 from raftkafka.adapters.source.connection import BrokerConnection
-from raftkafka.broker.links.controller.survey import promotion, steps
 from raftkafka.client import Admin, Producer, TopicPartition
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.services.links.controller.survey import promotion, steps
 from raftkafka.testing import Cluster
 from tests.support.waiting import eventually
 

@@ -10,14 +10,14 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.links.controller.promotion.promotion import KEEPS_DELETED_KEYS
-from raftkafka.broker.links.controller.service import Links
-from raftkafka.broker.links.leader.standstill import FEW_REPLICAS
 from raftkafka.client import Admin, NewPartitions, Producer, TopicPartition
 from raftkafka.metadata.commands import SetMirror
 from raftkafka.model.api.links import LinkState, MirrorState
 from raftkafka.model.api.topics import NewTopic
 from raftkafka.model.errors import ApiError
+from raftkafka.services.links.controller.promotion.promotion import KEEPS_DELETED_KEYS
+from raftkafka.services.links.controller.service import Links
+from raftkafka.services.links.leader.standstill import FEW_REPLICAS
 from raftkafka.testing import Cluster
 from tests.integration.links.sites import SMALL, T0, Sites, sites
 from tests.support.nodes.fixtures import QUICK

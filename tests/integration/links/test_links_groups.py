@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.broker.handlers.committed_offsets import ANSWER_MAX_CHARS
 from raftkafka.client import Admin, OffsetAndMetadata, TopicPartition
+from raftkafka.handlers.apis.committed_offsets import ANSWER_MAX_CHARS
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.operations.local.layout import HOST
 from tests.support.clusters import Cluster

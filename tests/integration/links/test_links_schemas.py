@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import json
 
-from raftkafka.broker.links.controller.survey import schemas
 from raftkafka.client import Admin, Producer
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.schemas.client import RegistryClient
 from raftkafka.schemas.transport import http_transport
+from raftkafka.services.links.controller.survey import schemas
 from raftkafka.testing import Cluster
 from raftkafka.testing.schema_registry import SchemaRegistry
 from tests.support.waiting import eventually

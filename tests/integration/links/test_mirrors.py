@@ -8,7 +8,6 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.links.controller.promotion import promotion
 from raftkafka.client import Consumer, NewPartitions, OffsetAndMetadata, TopicPartition
 from raftkafka.client.admin.configs import ConfigResource
 from raftkafka.metadata.links import PRODUCER_ID_RANGE
@@ -16,6 +15,7 @@ from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.api.links import LinkSettings, LinkState, MirrorState
 from raftkafka.model.api.quotas import QuotaAlteration, QuotaEntityPart, QuotaOperation
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.services.links.controller.promotion import promotion
 from raftkafka.testing import Cluster
 from tests.integration.links.sites import SMALL, T0, Sites, sites
 from tests.support.waiting import eventually

@@ -31,7 +31,7 @@ async def test_a_node_loads_the_registry_only_if_it_is_on_and_the_libraries_neve
     cluster = new_cluster(1, QUICK)
     cluster.start()
     await cluster.ready()
-    assert await loaded(cluster, "raftkafka.registry", *LIBRARIES) == set()
+    assert await loaded(cluster, "raftkafka.services.registry", *LIBRARIES) == set()
 
     await cluster.stop(1)
     url = turn_on(cluster)[1]
@@ -41,4 +41,4 @@ async def test_a_node_loads_the_registry_only_if_it_is_on_and_the_libraries_neve
         for kind, text in SCHEMAS.items():
             answer = await http.post(f"{url}/subjects/{kind}/versions", json={"schemaType": kind, "schema": text})
             assert answer.status_code == 200, answer.text
-    assert await loaded(cluster, "raftkafka.registry", *LIBRARIES) == {"raftkafka.registry"}
+    assert await loaded(cluster, "raftkafka.services.registry", *LIBRARIES) == {"raftkafka.services.registry"}

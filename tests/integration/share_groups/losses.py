@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from raftkafka.broker.shares.statistics import share_statistics
 from raftkafka.client import Admin, TopicPartition
+from raftkafka.coordinators.shares.statistics import share_statistics
 from tests.integration.share_groups.raw_queue import (
     Queue,
 )

@@ -7,9 +7,9 @@ import asyncio
 import pytest
 from confluent_kafka import ShareConsumer
 
-from raftkafka.broker.handlers import share_fetch
-from raftkafka.broker.shares.calls import IN_VAIN_MAX
 from raftkafka.client import Producer
+from raftkafka.coordinators.shares.calls import IN_VAIN_MAX
+from raftkafka.handlers.apis import share_fetch
 from raftkafka.model.api.share_calls import CallShareMembers, ShareCall
 from raftkafka.testing import Cluster
 from tests.integration.share_groups.raw_queue import EARLIEST, queue
@@ -20,7 +20,7 @@ __all__ = ["queue"]
 
 async def test_a_call_ends_two_fetches_for_each_record_and_few_for_a_member_that_does_not_come(queue, monkeypatch):
     monkeypatch.setattr(share_fetch, "tours", lambda *_: True)
-    monkeypatch.setattr("raftkafka.broker.shares.calls.VALID_S", PATIENCE_S)
+    monkeypatch.setattr("raftkafka.coordinators.shares.calls.VALID_S", PATIENCE_S)
     worker, shares = await queue.worker("a", EARLIEST), queue.parts.shares
 
     async def is_waiting() -> bool:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import time
 
-from raftkafka.broker.shares import dead_letters, reading
-from raftkafka.broker.shares.fetching import ShareFetching
 from raftkafka.client import Producer
+from raftkafka.coordinators.shares import dead_letters, reading
+from raftkafka.coordinators.shares.fetching import ShareFetching
 from tests.integration.share_groups.raw_queue import EARLIEST, LETTERS, TAKES_LETTERS, numbered, offsets, queue
 from tests.support.share_members import REJECT, RELEASE
 from tests.support.waiting import eventually

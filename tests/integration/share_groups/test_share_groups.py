@@ -10,7 +10,6 @@ from random import Random
 import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
-from raftkafka.broker.handlers import share_fetch
 from raftkafka.client import (
     Admin,
     AlterableConfig,
@@ -20,6 +19,7 @@ from raftkafka.client import (
     ResourceType,
     TopicPartition,
 )
+from raftkafka.handlers.apis import share_fetch
 from raftkafka.model import dead_letters
 from raftkafka.model.api.committed_offsets import OffsetFetch, OffsetFetchGroup
 from raftkafka.model.api.consumer_groups import ConsumerGroupHeartbeat

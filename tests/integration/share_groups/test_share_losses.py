@@ -7,8 +7,8 @@ import time
 
 import pytest
 
-from raftkafka.broker.shares import table
 from raftkafka.client import Admin, NewPartitions, Producer, TopicPartition
+from raftkafka.coordinators.shares import table
 from raftkafka.model.api.groups import DeleteGroups
 from raftkafka.model.api.share_fetch import CLOSE_EPOCH, RECORD_LIMIT
 from raftkafka.model.api.share_state import DescribeSharePartitions, SharePlace

@@ -27,7 +27,7 @@ async def main():
         assert len(await cluster.records("t")) == 1
 
 asyncio.run(main())
-parts = ("obstore", "raftkafka.adapters.stores", "raftkafka.broker.tiering", "raftkafka.storage.tier")
+parts = ("obstore", "raftkafka.adapters.stores", "raftkafka.services.tiering", "raftkafka.storage.tier")
 print(*[each for each in parts if each in sys.modules])
 """
 
@@ -41,7 +41,7 @@ def test_a_node_without_a_store_loads_none_of_it_and_a_directory_needs_no_obstor
     assert modules_with("") == []
     assert modules_with(f"file://{tmp_path}") == [
         "raftkafka.adapters.stores",
-        "raftkafka.broker.tiering",
+        "raftkafka.services.tiering",
         "raftkafka.storage.tier",
     ]
 

@@ -184,7 +184,7 @@ async def test_a_reader_learns_only_why_its_own_topic_cannot_be_read(tmp_path):
 
 
 async def test_rk_works_with_a_release_that_lacks_the_api(new_cluster, tmp_path):
-    (tmp_path / "sitecustomize.py").write_text("from raftkafka.broker.handlers import tiers; del tiers.routes")
+    (tmp_path / "sitecustomize.py").write_text("from raftkafka.handlers.apis import tiers; del tiers.routes")
     cluster = new_cluster(1, {})
     cluster.prefix = lambda _: ("env", f"PYTHONPATH={tmp_path}")
     cluster.start()

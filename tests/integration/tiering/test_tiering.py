@@ -59,7 +59,7 @@ async def test_history_leaves_the_disks_and_stays_readable(tmp_path):
 
 @pytest.mark.long
 async def test_uploads_do_not_pile_up_in_the_raft_journal(tmp_path, monkeypatch):
-    monkeypatch.setattr("raftkafka.broker.object_store.service.ENTRIES_MIN", 5)
+    monkeypatch.setattr("raftkafka.services.object_store.service.ENTRIES_MIN", 5)
     directory = tmp_path / "cluster"
     async with Cluster(directory=directory, properties=with_store(tmp_path)) as cluster:
         await cluster.create_topic("t", configs=TIERED)

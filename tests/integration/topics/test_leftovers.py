@@ -21,15 +21,15 @@ GONE = "short-lived"
 """Every name of something that is deleted begins with this."""
 STAYS = "stays"
 PACKAGES = (
-    "broker.coordinators",
-    "broker.groups",
+    "coordinators.common",
+    "coordinators.groups",
     "broker.partitions",
     "storage",
-    "broker.shares",
-    "broker.transactions",
-    "group",
-    "share",
-    "transaction",
+    "coordinators.shares",
+    "coordinators.transactions",
+    "coordinators.rules.groups",
+    "coordinators.rules.shares",
+    "coordinators.rules.transactions",
 )
 BOUNDED = ("Timers", "TopicCatalog", "FetchSession", "FormerNames")
 """These keep a name for one session timeout, or in a cache of fixed size."""
@@ -101,7 +101,7 @@ async def test_nothing_is_left_of_topics_groups_transactions_and_shards():
 
 
 async def test_nothing_is_left_of_a_tiered_topic(tmp_path, monkeypatch):
-    monkeypatch.setattr("raftkafka.broker.object_store.cache.IDLE_S", 1.0)
+    monkeypatch.setattr("raftkafka.services.object_store.cache.IDLE_S", 1.0)
     gone, stays = TopicPartition(GONE, 0), TopicPartition(STAYS, 0)
     async with Cluster(nodes=3, properties=with_store(tmp_path)) as cluster, Admin(cluster.bootstrap) as admin:
         nodes = [each.node.parts for each in cluster._nodes._running.values()]
@@ -129,7 +129,7 @@ async def test_nothing_is_left_of_a_tiered_topic(tmp_path, monkeypatch):
             assert any("Cache" in each for each in holders())
             await admin.delete_topics([GONE])
             await eventually(lambda: not holders(), lambda: "\n".join(sorted(holders())), poll_s=1)
-            assert not dead_cycles(*[f"raftkafka.{each}" for each in (*PACKAGES, "broker.tiering")])
+            assert not dead_cycles(*[f"raftkafka.{each}" for each in (*PACKAGES, "services.tiering")])
         assert len(await cluster.records(STAYS)) == 3
 
 
@@ -174,12 +174,14 @@ async def test_nothing_is_left_of_a_saved_topic_a_restore_and_a_verification(tmp
             await admin.delete_topics([GONE, f"{GONE}-restored"])
             await until_saved(admin)
             # A jump of the clock alone expires no point.
-            monkeypatch.setattr("raftkafka.broker.backup.controller.expiry.Expiry.retention_ms", lambda _: 1)
+            monkeypatch.setattr("raftkafka.services.backup.controller.expiry.Expiry.retention_ms", lambda _: 1)
             await cluster.advance(3_600)
             await until_saved(admin)
             await begin_waiting(admin, store, topic=STAYS, new_name="waits")
             await eventually(lambda: not holders(), lambda: "\n".join(sorted(holders())), poll_s=1)
-            assert not dead_cycles(*[f"raftkafka.{each}" for each in (*PACKAGES, "broker.backup", "broker.tiering")])
+            assert not dead_cycles(
+                *[f"raftkafka.{each}" for each in (*PACKAGES, "services.backup", "services.tiering")]
+            )
         assert (await admin.describe_backup()).restore.state is RestoreState.RUNNING
 
 
@@ -190,7 +192,7 @@ async def test_a_node_stops_its_rounds_its_restore_and_its_verification(tmp_path
         is_verifying.set()
         yield await asyncio.Event().wait()
 
-    monkeypatch.setattr("raftkafka.broker.backup.controller.damage_check.downloaded", never_downloaded)
+    monkeypatch.setattr("raftkafka.services.backup.controller.damage_check.downloaded", never_downloaded)
     async with Cluster(topics=[STAYS], properties=with_backup(store)) as cluster, Admin(cluster.bootstrap) as admin:
         async with Producer(cluster.bootstrap) as producer:
             await producer.send_and_wait(STAYS, b"value")

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+from raftkafka.coordinators.rules.transactions.records import TransactionRecord, encode
+from raftkafka.coordinators.rules.transactions.transaction import Transaction, TransactionState
 from raftkafka.model.ids import PartitionIndex, ProducerId, TimestampMs
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import stamp
-from raftkafka.transaction.records import TransactionRecord, encode
-from raftkafka.transaction.transaction import Transaction, TransactionState
 from tests.support.partitions.adopted_cluster import (
     KAFKA,
     committed,

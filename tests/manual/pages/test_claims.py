@@ -37,8 +37,8 @@ CLAIMS: Final = {
         "integration/share_groups/test_share_groups.py",
         "unit/testing/test_shares.py",
     ],
-    "schema registry": ["unit/registry/test_api.py"],
-    "decode Avro, Protobuf and JSON Schema": ["unit/registry/test_decoder.py"],
+    "schema registry": ["unit/services/registry/test_api.py"],
+    "decode Avro, Protobuf and JSON Schema": ["unit/services/registry/test_decoder.py"],
     "tiered storage": ["integration/tiering/test_tiering.py"],
     "One command restores a lost cluster": [
         "integration/backup/test_backup.py::test_a_lost_cluster_comes_back_on_another_number_of_nodes"
@@ -67,7 +67,7 @@ CLAIMS: Final = {
     "same offsets, groups, configs and ACLs": [
         "integration/links/test_mirrors.py::test_a_move_keeps_records_transactions_and_offsets",
         "integration/links/test_mirrors.py::test_topics_partitions_configs_log_starts_and_quotas_follow",
-        "unit/broker/links/test_copied_rights.py",
+        "unit/services/links/test_copied_rights.py",
     ],
     "killed leader is replaced": [_DEMO, "unit/testing/test_cluster.py::test_a_leader_that_is_killed_is_replaced"],
 }

@@ -7,16 +7,16 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.broker.backup.controller.backup_rounds import Rounds
-from raftkafka.broker.backup.controller.live_objects import LiveObjects
-from raftkafka.broker.backup.controller.upload import Uploads
-from raftkafka.broker.backup.leader import upload as saving
-from raftkafka.broker.backup.leader.compaction_brake import Brake
-from raftkafka.broker.backup.leader.consistent_cut import Cutter
-from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.transactions.backup_hold import CommitHold
+from raftkafka.coordinators.transactions.backup_hold import CommitHold
 from raftkafka.model.ids import NO_EPOCH
+from raftkafka.services.backup.controller.backup_rounds import Rounds
+from raftkafka.services.backup.controller.live_objects import LiveObjects
+from raftkafka.services.backup.controller.upload import Uploads
+from raftkafka.services.backup.leader import upload as saving
+from raftkafka.services.backup.leader.compaction_brake import Brake
+from raftkafka.services.backup.leader.consistent_cut import Cutter
+from raftkafka.services.object_store.ownership import Owner
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
 from tests.simulation.backup.scenario import SCENARIO
 from tests.simulation.detection import Bug, Hunt, Hunts

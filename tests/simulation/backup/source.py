@@ -10,18 +10,18 @@ from functools import partial
 from typing import Any, Final
 from unittest.mock import patch
 
-from raftkafka.broker.backup.controller import backup_rounds as rounds
-from raftkafka.broker.backup.controller import extent_merge as merging
-from raftkafka.broker.backup.controller import point_chain
-from raftkafka.broker.backup.controller import restore_fill as fills
-from raftkafka.broker.backup.leader import upload as saving
-from raftkafka.broker.backup.leader.consistent_cut import Cutter
-from raftkafka.broker.object_store import objects
-from raftkafka.broker.transactions.marker_writing import MarkerWriter
 from raftkafka.client import ConfigResource
+from raftkafka.coordinators.transactions.marker_writing import MarkerWriter
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.errors import ErrorCode
 from raftkafka.model.topics import OFFSETS_TOPIC
+from raftkafka.services.backup.controller import backup_rounds as rounds
+from raftkafka.services.backup.controller import extent_merge as merging
+from raftkafka.services.backup.controller import point_chain
+from raftkafka.services.backup.controller import restore_fill as fills
+from raftkafka.services.backup.leader import upload as saving
+from raftkafka.services.backup.leader.consistent_cut import Cutter
+from raftkafka.services.object_store import objects
 from raftkafka.storage.backup import kept_points as thinning
 from raftkafka.storage.backup.names import PointId
 from tests.simulation.backup import checks

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from raftkafka.broker.backup.controller import restore_gaps, restore_plan, restore_retention
-from raftkafka.broker.backup.controller.expiry import Expiry
-from raftkafka.broker.object_store import takeover
-from raftkafka.broker.tiering import stored_copies
 from raftkafka.model.tiers import Head
 from raftkafka.operations.offline import restoring
+from raftkafka.services.backup.controller import restore_gaps, restore_plan, restore_retention
+from raftkafka.services.backup.controller.expiry import Expiry
+from raftkafka.services.object_store import takeover
+from raftkafka.services.tiering import stored_copies
 from raftkafka.storage.backup import kept_points
 from tests.simulation.careless import last_copy, restores
 from tests.simulation.careless.mistakes import LATE, MISTYPED, REHEARSAL

@@ -6,10 +6,10 @@ import asyncio
 from random import Random
 from unittest.mock import patch
 
-from raftkafka.broker.backup.controller import object_check
-from raftkafka.broker.object_store import garbage_collection, service
 from raftkafka.client.admin import backup_admin
 from raftkafka.model.errors import ErrorCode
+from raftkafka.services.backup.controller import object_check
+from raftkafka.services.object_store import garbage_collection, service
 from tests.simulation.backup import scenario as backup
 from tests.simulation.backup.source import within_time
 from tests.simulation.careless import mistakes

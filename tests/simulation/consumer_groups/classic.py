@@ -10,7 +10,7 @@ from math import inf
 from random import Random
 from typing import Any, Final
 
-from raftkafka.group.consumer.membership import ConsumerMembership
+from raftkafka.coordinators.rules.groups.consumer.membership import ConsumerMembership
 from raftkafka.model import consumer_protocol
 from raftkafka.model.api.group_members import (
     Heartbeat,

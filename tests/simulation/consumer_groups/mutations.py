@@ -8,15 +8,15 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.broker.groups.assigning import Assigning
-from raftkafka.broker.groups.consumer_groups import ConsumerGroups
-from raftkafka.broker.groups.journal import Journal
-from raftkafka.group.consumer import commits, heartbeats, membership, migration
-from raftkafka.group.consumer.membership import ConsumerMembership
-from raftkafka.group.consumer.partitions import NOTHING, minus
-from raftkafka.group.consumer.roster import Roster
-from raftkafka.group.consumer.values import FIRST_EPOCH, Kind
-from raftkafka.group.loading import LoadedGroups
+from raftkafka.coordinators.groups.assigning import Assigning
+from raftkafka.coordinators.groups.consumer_groups import ConsumerGroups
+from raftkafka.coordinators.groups.journal import Journal
+from raftkafka.coordinators.rules.groups.consumer import commits, heartbeats, membership, migration
+from raftkafka.coordinators.rules.groups.consumer.membership import ConsumerMembership
+from raftkafka.coordinators.rules.groups.consumer.partitions import NOTHING, minus
+from raftkafka.coordinators.rules.groups.consumer.roster import Roster
+from raftkafka.coordinators.rules.groups.consumer.values import FIRST_EPOCH, Kind
+from raftkafka.coordinators.rules.groups.loading import LoadedGroups
 from raftkafka.model.errors import ApiError, ErrorCode
 from tests.simulation.consumer_groups.scenario import SCENARIO
 from tests.simulation.detection import Bug, Hunts

@@ -7,11 +7,11 @@ from collections.abc import Iterable
 from random import Random
 from typing import Any
 
-from raftkafka.broker.groups.shard import GroupShard
-from raftkafka.group.classic.membership import ClassicMembership
-from raftkafka.group.consumer.membership import ConsumerMembership
-from raftkafka.group.effects import GroupState
-from raftkafka.group.loading import LoadedGroups
+from raftkafka.coordinators.groups.shard import GroupShard
+from raftkafka.coordinators.rules.groups.classic.membership import ClassicMembership
+from raftkafka.coordinators.rules.groups.consumer.membership import ConsumerMembership
+from raftkafka.coordinators.rules.groups.effects import GroupState
+from raftkafka.coordinators.rules.groups.loading import LoadedGroups
 from raftkafka.model.errors import RaftKafkaError
 from tests.simulation.consumer_groups.group import Group
 from tests.simulation.consumer_groups.log import Entry, compacted, entries_of

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from raftkafka.broker.authorization.authorizer import Authorizer
-from raftkafka.broker.links.controller.metadata.acls_and_quotas import AclsAndQuotas
-from raftkafka.group.classic.membership import ClassicMembership
+from raftkafka.coordinators.rules.groups.classic.membership import ClassicMembership
+from raftkafka.handlers.authorization.authorizer import Authorizer
 from raftkafka.metadata.commands import RemoveAcl
+from raftkafka.services.links.controller.metadata.acls_and_quotas import AclsAndQuotas
 from raftkafka.storage.cleanup import compaction
 from tests.simulation.consumer_groups.mutations import grant_what_is_not_released
 from tests.simulation.detection import Bug, Hunt, Hunts

@@ -6,10 +6,10 @@ from contextlib import asynccontextmanager
 
 from crc32c import crc32c
 
+from raftkafka.coordinators.rules.shares import snapshot
 from raftkafka.model.api.backup_steps import CutStep
 from raftkafka.model.api.offsets import LATEST
 from raftkafka.model.backup import UNUSED_OFFSETS_MIN, RestoreState
-from raftkafka.share import snapshot
 from raftkafka.storage.backup.names import DATA
 from tests.simulation.extremes.story import batch, new_topic, offsets, story
 from tests.simulation.extremes.tier_stories import offset_of

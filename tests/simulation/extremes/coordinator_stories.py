@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from raftkafka.coordinators.rules.shares import snapshot
 from raftkafka.model.consumer_protocol import Subscription, encode_subscription
-from raftkafka.share import snapshot
 from tests.simulation.extremes.story import batch, new_topic, offsets, story
 from tests.simulation.extremes.values import INTEGERS
 

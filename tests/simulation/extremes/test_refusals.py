@@ -3,9 +3,9 @@
 import pytest
 
 from raftkafka.adapters.raft import serializer, voters
-from raftkafka.broker.zookeeper import digest
 from raftkafka.model.errors import ErrorCode
 from raftkafka.ports.consensus import RaftVoter
+from raftkafka.services.zookeeper import digest
 from tests.simulation.extremes.messages import REQUESTS, built, kafka_versions
 from tests.simulation.extremes.site import Site
 from tests.simulation.extremes.story import quota

@@ -7,13 +7,13 @@ from typing import Any
 
 from raftkafka.client.share.jobs import Jobs
 from raftkafka.client.share.prefetch import Prefetch
-from raftkafka.group.share.membership import Team
-from raftkafka.group.share.states import ShareStates
+from raftkafka.coordinators.rules.groups.share.membership import Team
+from raftkafka.coordinators.rules.groups.share.states import ShareStates
+from raftkafka.coordinators.rules.shares import deliveries
+from raftkafka.coordinators.rules.shares.deliveries import Deliveries
+from raftkafka.coordinators.rules.shares.losses import Loss
 from raftkafka.model.api.consumer_groups import NamedPartitions
 from raftkafka.model.api.share_fetch import Caution
-from raftkafka.share import deliveries
-from raftkafka.share.deliveries import Deliveries
-from raftkafka.share.losses import Loss
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.jobs.scenario import SCENARIO
 from tests.simulation.mutations import _replaced

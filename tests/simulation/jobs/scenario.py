@@ -13,9 +13,9 @@ from math import inf
 from random import Random
 from typing import Any, Final
 
-from raftkafka.broker.groups.shard import GroupShard
+from raftkafka.coordinators.groups.shard import GroupShard
+from raftkafka.coordinators.rules.shares import snapshot
 from raftkafka.settings.values import ShareGroupSettings
-from raftkafka.share import snapshot
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
 from tests.simulation.health import FORM_S, HEAL_S
 from tests.simulation.jobs import checks

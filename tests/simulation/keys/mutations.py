@@ -7,10 +7,10 @@ from typing import Any
 
 from raftkafka.client.share.deadlines import Deadlines
 from raftkafka.client.share.job import Job
-from raftkafka.share import deliveries
-from raftkafka.share.allowance import Allowance
-from raftkafka.share.deliveries import Deliveries
-from raftkafka.share.uniques import Uniques
+from raftkafka.coordinators.rules.shares import deliveries
+from raftkafka.coordinators.rules.shares.allowance import Allowance
+from raftkafka.coordinators.rules.shares.deliveries import Deliveries
+from raftkafka.coordinators.rules.shares.uniques import Uniques
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.keys.scenario import SCENARIO
 from tests.simulation.mutations import _replaced

@@ -11,14 +11,14 @@ from itertools import count
 from random import Random
 from typing import Any, Final
 
-from raftkafka.broker.shares.share_partition import SharePartition
 from raftkafka.client import Admin, ElectionType, Producer, TopicPartition
+from raftkafka.coordinators.rules.shares.delivery import Delivery
+from raftkafka.coordinators.shares.share_partition import SharePartition
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.model.job_keys import SERIAL_HEADER, UNIQUE_HEADER
 from raftkafka.model.queues import GROUPS_CONFIG, KEYS_CONFIG, RATE_CONFIG
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.settings.values import ShareGroupSettings
-from raftkafka.share.delivery import Delivery
 from tests.simulation.keys import checks
 from tests.simulation.keys.checks import Attempt, Job
 from tests.simulation.keys.worker import GROUP, LOCK_S, TOPIC, Worker

@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.broker.links.controller.metadata.group_offsets import Groups
-from raftkafka.broker.links.controller.promotion import preconditions as verification
-from raftkafka.broker.links.controller.promotion.planned import PlannedPromotion
-from raftkafka.broker.links.leader.partition_copy import Copy
-from raftkafka.broker.links.leader.transactions_in_gaps import Sightings
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.model.api.links import MirrorState
 from raftkafka.record.header import iter_headers
+from raftkafka.services.links.controller.metadata.group_offsets import Groups
+from raftkafka.services.links.controller.promotion import preconditions as verification
+from raftkafka.services.links.controller.promotion.planned import PlannedPromotion
+from raftkafka.services.links.leader.partition_copy import Copy
+from raftkafka.services.links.leader.transactions_in_gaps import Sightings
 from raftkafka.storage.replica.producers import ProducerTable
 from tests.simulation.detection import Bug, Hunts
 from tests.simulation.links.scenario import SCENARIO

@@ -9,8 +9,8 @@ from unittest.mock import patch
 
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.journal_writer import JournalWriter
-from raftkafka.broker.tiering import leader_retention
 from raftkafka.ports.object_store import StoreError
+from raftkafka.services.tiering import leader_retention
 from tests.simulation.task_failures import TaskFailures
 from tests.simulation.world import SimNode, World
 from tests.support.faults.task_bugs import InjectedError, with_bugs

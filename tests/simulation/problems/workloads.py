@@ -10,10 +10,10 @@ from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
-from raftkafka.broker.handlers import share_fetch
 from raftkafka.broker.replication.reconciler import ROLES_AT_ONCE
 from raftkafka.client import Admin, ConfigResource, Consumer, NewTopic, Producer, ShareConsumer, TopicPartition
 from raftkafka.client.share.consumer import AcknowledgeType
+from raftkafka.handlers.apis import share_fetch
 from raftkafka.model.api.cluster import Metadata
 from raftkafka.model.api.configs import AlterableConfig, ResourceType
 from raftkafka.model.api.links import LinkSettings

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from raftkafka.broker.shares import holds
+from raftkafka.coordinators.shares import holds
 from raftkafka.settings.values import INT64_MAX
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
 from tests.simulation.detection import Bug, Hunt, Hunts

@@ -7,18 +7,18 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.broker.authorization.rules import Access
-from raftkafka.broker.backup.leader.consistent_cut import Cutter
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.schedules import receiving
-from raftkafka.broker.schedules.clocks import Clocks, Now
-from raftkafka.broker.schedules.delivery import Delivery
-from raftkafka.broker.schedules.replay import Replay
-from raftkafka.broker.schedules.table import Schedules
+from raftkafka.coordinators.rules.schedules.notes import Cancelled, Delivered
+from raftkafka.coordinators.rules.schedules.state import Schedule
+from raftkafka.coordinators.schedules import receiving
+from raftkafka.coordinators.schedules.clocks import Clocks, Now
+from raftkafka.coordinators.schedules.delivery import Delivery
+from raftkafka.coordinators.schedules.replay import Replay
+from raftkafka.coordinators.schedules.table import Schedules
+from raftkafka.handlers.authorization.rules import Access
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record import produced
-from raftkafka.schedule.notes import Cancelled, Delivered
-from raftkafka.schedule.state import Schedule
+from raftkafka.services.backup.leader.consistent_cut import Cutter
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.mutations import _replaced
 from tests.simulation.schedules import checks, stories

@@ -9,12 +9,12 @@ from random import Random
 from typing import Any, Final
 from unittest.mock import patch
 
-from raftkafka.broker.backup.controller.restore import Restorer
-from raftkafka.broker.backup.leader.consistent_cut import Cutter
 from raftkafka.client import NewTopic
 from raftkafka.model.api.backup_steps import CutLogs, CutStep
 from raftkafka.model.api.links import LinkSettings
 from raftkafka.model.schedules import TARGET_CONFIG
+from raftkafka.services.backup.controller.restore import Restorer
+from raftkafka.services.backup.leader.consistent_cut import Cutter
 from tests.simulation.observers import replaced_on
 from tests.simulation.run import Run, Scenario, configure, until_none
 from tests.simulation.schedules.clients import Writer, until_written

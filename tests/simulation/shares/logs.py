@@ -16,7 +16,8 @@ from typing import Any, Final
 from unittest.mock import patch
 
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.group.share import chain
+from raftkafka.coordinators.rules.groups.share import chain
+from raftkafka.coordinators.rules.shares import snapshot
 from raftkafka.model import dead_letters
 from raftkafka.model.encoding.kafka_types import FlexibleReader
 from raftkafka.model.ids import Offset, TopicIdPartition
@@ -24,7 +25,6 @@ from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.record.header import crc_ok, iter_headers
 from raftkafka.record.iterate import Record, decode_records
 from raftkafka.record.markers import read_marker
-from raftkafka.share import snapshot
 from raftkafka.storage.log import Log
 from tests.simulation.observers import Watermarks, replaced_on
 from tests.simulation.shares.history import Letter, Logged, Stored, Unfinished

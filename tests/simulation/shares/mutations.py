@@ -6,16 +6,16 @@ import asyncio
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.broker.shares.acknowledging import Acknowledging
-from raftkafka.broker.shares.batches import Batches
-from raftkafka.broker.shares.dead_letters import DeadLetters
-from raftkafka.broker.shares.sessions import Sessions
-from raftkafka.broker.shares.share_partition import SharePartition
-from raftkafka.group.share.states import ShareStates
+from raftkafka.coordinators.rules.groups.share.states import ShareStates
+from raftkafka.coordinators.rules.shares import snapshot
+from raftkafka.coordinators.rules.shares.deliveries import Deliveries
+from raftkafka.coordinators.rules.shares.spans import State
+from raftkafka.coordinators.shares.acknowledging import Acknowledging
+from raftkafka.coordinators.shares.batches import Batches
+from raftkafka.coordinators.shares.dead_letters import DeadLetters
+from raftkafka.coordinators.shares.sessions import Sessions
+from raftkafka.coordinators.shares.share_partition import SharePartition
 from raftkafka.model.errors import ApiError
-from raftkafka.share import snapshot
-from raftkafka.share.deliveries import Deliveries
-from raftkafka.share.spans import State
 from tests.simulation.detection import Bug, Hunts
 from tests.simulation.mutations import _replaced
 from tests.simulation.shares.scenario import SCENARIO

@@ -6,13 +6,13 @@ from dataclasses import replace
 from math import inf
 from typing import Any
 
-from raftkafka.broker.links.controller.metadata import acl_quota_messages
-from raftkafka.broker.links.controller.metadata.acls_and_quotas import AclsAndQuotas
-from raftkafka.broker.links.controller.status import standstills
-from raftkafka.broker.links.controller.status.lag import Progress
 from raftkafka.metadata.applying import mirroring
 from raftkafka.metadata.decide import acls
 from raftkafka.model.source_rights import SourceAcls
+from raftkafka.services.links.controller.metadata import acl_quota_messages
+from raftkafka.services.links.controller.metadata.acls_and_quotas import AclsAndQuotas
+from raftkafka.services.links.controller.status import standstills
+from raftkafka.services.links.controller.status.lag import Progress
 from tests.simulation.detection import Bug, Hunt, Hunts
 from tests.simulation.mutations import _replaced
 from tests.simulation.standby.scenario import SCENARIO

@@ -21,10 +21,10 @@ from raftkafka.client import (
     ShareRecord,
     TopicPartition,
 )
+from raftkafka.coordinators.rules.shares import snapshot
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.topics import OFFSETS_TOPIC
 from raftkafka.settings.values import ControllerSettings, GroupSettings, LogSettings, ReplicaSettings
-from raftkafka.share import snapshot
 from tests.simulation.world import World
 
 GROUP: Final = "g"

@@ -11,13 +11,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, Final, NamedTuple
 
-from raftkafka.broker.authorization import commits
-from raftkafka.broker.coordinators.log import CoordinatorLog
 from raftkafka.broker.fetch.answer import FetchAnswer
 from raftkafka.broker.fetch.delayed import DelayedFetch
 from raftkafka.broker.fetch.fetching import Fetching
 from raftkafka.broker.fetch.request import FetchRequest
 from raftkafka.broker.fetch.row_checks import RowChecks
+from raftkafka.coordinators.common.log import CoordinatorLog
+from raftkafka.handlers.authorization import commits
 from raftkafka.listeners.clients.driver.driver import Driver
 from raftkafka.listeners.clients.driver.round import Round, Step
 from raftkafka.listeners.clients.exchange import Exchange

@@ -9,11 +9,11 @@ from contextlib import ExitStack, contextmanager
 from typing import Any, Final
 from unittest.mock import patch
 
-from raftkafka.broker.object_store import cache, objects, service
-from raftkafka.broker.object_store import ownership as owner
 from raftkafka.broker.partitions import head_rules
-from raftkafka.broker.tiering import segment_upload as upload
 from raftkafka.metadata.applying.tiers import is_tiered
+from raftkafka.services.object_store import cache, objects, service
+from raftkafka.services.object_store import ownership as owner
+from raftkafka.services.tiering import segment_upload as upload
 from raftkafka.storage.append.truncation import LogTruncation
 from raftkafka.storage.tier import blocks
 from tests.simulation.run import Feature, Run, configure, until_none

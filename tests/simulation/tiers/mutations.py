@@ -5,15 +5,15 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.broker.object_store.cache import Cache
-from raftkafka.broker.object_store.garbage_collection import GarbageCollector
-from raftkafka.broker.object_store.objects import Objects
-from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.broker.partitions import head_rules
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.tiering.remote_tier import ObjectStoreTier
 from raftkafka.model.errors import ApiError
 from raftkafka.ports.object_store import StoreError
+from raftkafka.services.object_store.cache import Cache
+from raftkafka.services.object_store.garbage_collection import GarbageCollector
+from raftkafka.services.object_store.objects import Objects
+from raftkafka.services.object_store.ownership import Owner
+from raftkafka.services.tiering.remote_tier import ObjectStoreTier
 from raftkafka.storage.cleanup import local_retention as tiered
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
 from raftkafka.storage.replica.aborted import AbortedTransactions

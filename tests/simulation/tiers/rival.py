@@ -11,9 +11,9 @@ from types import SimpleNamespace
 from typing import Any, Final
 
 from raftkafka.broker.jobs.task_kinds import TaskKind
-from raftkafka.broker.object_store.ownership import Owner
 from raftkafka.model.ids import PartitionIndex, TopicId, TopicIdPartition
 from raftkafka.ports.object_store import StoreError
+from raftkafka.services.object_store.ownership import Owner
 from raftkafka.storage.tier import names
 from tests.simulation.tiers.store import SimStore
 from tests.simulation.tiers.watch import Watch

@@ -13,14 +13,14 @@ from typing import Any
 
 from raftkafka.broker.metadata_store import MetadataStore
 from raftkafka.broker.partitions.partition import Partition
-from raftkafka.broker.tiering import segment_upload as upload
-from raftkafka.broker.tiering import upload_scheduler as leader_work
 from raftkafka.metadata.applying.tiers import is_tiered
 from raftkafka.metadata.command_codec import decode
 from raftkafka.metadata.commands import AlterTopicConfigs, ChangeHead
 from raftkafka.metadata.image import Image, Topic
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.model.tiers import Head
+from raftkafka.services.tiering import segment_upload as upload
+from raftkafka.services.tiering import upload_scheduler as leader_work
 from raftkafka.storage.tier import formats, names
 from tests.simulation.observers import Watermarks, replaced_on
 from tests.simulation.tiers.lines import Batch, Line, batches_in, within

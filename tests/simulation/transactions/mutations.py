@@ -10,19 +10,19 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
-from raftkafka.broker.coordinators.log import CoordinatorLog
-from raftkafka.broker.transactions.marker_writing import PURPOSE, MarkerSender
-from raftkafka.broker.transactions.shard import LoadedTransactions, TransactionShard
-from raftkafka.broker.transactions.timeouts import Deadlines
-from raftkafka.group.loading import LoadedGroups
-from raftkafka.group.offsets import CommittedOffsets
+from raftkafka.coordinators.common.log import CoordinatorLog
+from raftkafka.coordinators.rules.groups.loading import LoadedGroups
+from raftkafka.coordinators.rules.groups.offsets import CommittedOffsets
+from raftkafka.coordinators.rules.transactions import decide
+from raftkafka.coordinators.rules.transactions.transaction import TransactionState
+from raftkafka.coordinators.transactions.marker_writing import PURPOSE, MarkerSender
+from raftkafka.coordinators.transactions.shard import LoadedTransactions, TransactionShard
+from raftkafka.coordinators.transactions.timeouts import Deadlines
 from raftkafka.model.api.transactions import WriteTxnMarkers
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.ports.peer import PeerUnavailableError
 from raftkafka.storage.replica.aborted import AbortedTransactions
 from raftkafka.storage.replica.sequences import Sequences
-from raftkafka.transaction import decide
-from raftkafka.transaction.transaction import TransactionState
 from tests.simulation.detection import Bug, Hunts
 from tests.simulation.mutations import _replaced
 from tests.simulation.transactions.scenario import SCENARIO
@@ -148,7 +148,7 @@ def open_transactions_unasked() -> Bug:
 
     @contextlib.contextmanager
     def both() -> Iterator[None]:
-        from raftkafka.broker.transactions.verifying import Verifier
+        from raftkafka.coordinators.transactions.verifying import Verifier
 
         async def admit(self: Verifier, *given: Any, **named: Any) -> ErrorCode:
             return ErrorCode.NONE

@@ -14,11 +14,11 @@ from contextvars import Context, copy_context
 from typing import Any, Final
 from unittest.mock import patch
 
-from raftkafka.broker.backup.controller.expiry import Expiry
-from raftkafka.broker.backup.leader.compaction_brake import Brakes
 from raftkafka.broker.jobs import runner
-from raftkafka.broker.transactions.timeouts import Deadlines
+from raftkafka.coordinators.transactions.timeouts import Deadlines
 from raftkafka.model.ids import TimestampMs
+from raftkafka.services.backup.controller.expiry import Expiry
+from raftkafka.services.backup.leader.compaction_brake import Brakes
 from tests.simulation.world import EPOCH_MS, World
 
 HOUR_MS: Final = 3_600_000

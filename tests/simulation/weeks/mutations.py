@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from raftkafka.broker.transactions.timeouts import Deadlines
-from raftkafka.group.live_topics import LiveTopics
-from raftkafka.group.offsets import CommittedOffsets
+from raftkafka.coordinators.rules.groups.live_topics import LiveTopics
+from raftkafka.coordinators.rules.groups.offsets import CommittedOffsets
+from raftkafka.coordinators.transactions.timeouts import Deadlines
 from raftkafka.record import rewrite
 from raftkafka.storage.cleanup import compaction
 from raftkafka.storage.replica.catching_up import CatchingUp

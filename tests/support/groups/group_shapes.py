@@ -2,7 +2,7 @@
 
 import random
 
-from raftkafka.group.consumer.assignors import Candidate, assign
+from raftkafka.coordinators.rules.groups.consumer.assignors import Candidate, assign
 
 LETTERS = "abcAB-01é\uff21😀"  # Java and Python order the last two differently
 

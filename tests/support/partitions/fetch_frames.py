@@ -8,9 +8,9 @@ from raftkafka.broker.fetch.checks import FetchChecks
 from raftkafka.broker.fetch.fetching import Fetching
 from raftkafka.broker.fetch.memory import FetchMemory
 from raftkafka.broker.fetch.sessions import FetchSessions
-from raftkafka.broker.handlers.fetch import FetchHandler
 from raftkafka.broker.replication.followers import FollowerFetches
-from raftkafka.broker.requests.nodes_only import NodesOnly
+from raftkafka.handlers.apis.fetch import FetchHandler
+from raftkafka.handlers.requests.nodes_only import NodesOnly
 from raftkafka.model.api.fetch import Fetch
 from raftkafka.record.markers import Marker
 from raftkafka.settings.values import FlushPolicy

@@ -9,10 +9,10 @@ from typing import Final
 
 from crc32c import crc32c
 
+from raftkafka.coordinators.rules.transactions.records import TransactionRecord, encode
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import CONTROL, iter_headers, stamp
 from raftkafka.record.markers import Marker, encode_marker
-from raftkafka.transaction.records import TransactionRecord, encode
 
 TIME_MS = 1_700_000_000_000
 ABORT, COMMIT = 0, 1

@@ -12,13 +12,13 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 from raftkafka.adapters.disk.os_disk import OsDisk
-from raftkafka.broker.handlers.produce import ProduceHandler
 from raftkafka.broker.partitions.mirror_rules import write_refusal
 from raftkafka.broker.partitions.partition import Partition
 from raftkafka.broker.partitions.replicas import ReplicaTable
 from raftkafka.broker.produce.producing import Producing
 from raftkafka.broker.replication.progress import on_replica_fetch
-from raftkafka.broker.transactions.verifying import Verifier
+from raftkafka.coordinators.transactions.verifying import Verifier
+from raftkafka.handlers.apis.produce import ProduceHandler
 from raftkafka.metadata.image import PartitionState
 from raftkafka.model.api.produce import Produce, ProducePartition
 from raftkafka.model.context import RequestContext

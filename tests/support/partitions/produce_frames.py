@@ -6,8 +6,8 @@ import asyncio
 import uuid
 from types import SimpleNamespace
 
-from raftkafka.broker.requests.dispatch import Dispatch
 from raftkafka.broker.turns import turns
+from raftkafka.handlers.requests.dispatch import Dispatch
 from raftkafka.listeners.clients.connection import ServerConnection
 from raftkafka.listeners.clients.driver.node import DrivenNode
 from raftkafka.listeners.clients.server import BrokerServer

@@ -7,13 +7,13 @@ from functools import cache, partial
 from types import SimpleNamespace
 from typing import Any, NamedTuple
 
-from raftkafka.broker.authorization.authorizer import Authorizer
-from raftkafka.broker.authorization.changes import ChangeRights
-from raftkafka.broker.authorization.commits import CommitRights
-from raftkafka.broker.authorization.dispatch import AuthorizedDispatch
-from raftkafka.broker.authorization.permits import Permits
-from raftkafka.broker.authorization.reading import ReadRights
 from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.handlers.authorization.authorizer import Authorizer
+from raftkafka.handlers.authorization.changes import ChangeRights
+from raftkafka.handlers.authorization.commits import CommitRights
+from raftkafka.handlers.authorization.dispatch import AuthorizedDispatch
+from raftkafka.handlers.authorization.permits import Permits
+from raftkafka.handlers.authorization.reading import ReadRights
 from raftkafka.metadata.command_codec import encode
 from raftkafka.metadata.commands import CreateTopic, InitializeCluster, RegisterBroker, UnfenceBroker
 from raftkafka.model import commit_table, fetch_table

@@ -7,9 +7,9 @@ import asyncio
 import pytest
 
 from raftkafka.adapters.stores.directory import DirectoryStore
-from raftkafka.broker.object_store import cache
 from raftkafka.client import Admin, AlterableConfig, ConfigResource, ResourceType
 from raftkafka.ports.object_store import StoreError
+from raftkafka.services.object_store import cache
 
 
 async def configure(admin: Admin, topic: str, configs: dict[str, str]) -> None:

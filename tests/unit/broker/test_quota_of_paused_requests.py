@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.requests.client_quotas import ClientQuotas
+from raftkafka.handlers.requests.client_quotas import ClientQuotas
 from raftkafka.metadata.image import QuotaEntity
 from raftkafka.metadata.quotas import NO_NAME, REQUEST_PERCENTAGE
 from raftkafka.model.context import RequestContext

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.authorization.authorizer import Latched
-from raftkafka.broker.authorization.dispatch import METADATA_WAIT_S, AuthorizedDispatch
+from raftkafka.handlers.authorization.authorizer import Latched
+from raftkafka.handlers.authorization.dispatch import METADATA_WAIT_S, AuthorizedDispatch
 from raftkafka.model.api.cluster import ApiVersions, ApiVersionsResponse, DescribeQuorum
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode

@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.authorization.rules import Access
-from raftkafka.broker.authorization.table import RULES
+from raftkafka.handlers.authorization.rules import Access
+from raftkafka.handlers.authorization.table import RULES
 from raftkafka.model.api.consumer_groups import (
     ConsumerGroupDescribe,
     ConsumerGroupDescribeResponse,

@@ -8,15 +8,15 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.authorization.authorizer import Authorizer
-from raftkafka.broker.authorization.changes import ChangeRights
-from raftkafka.broker.authorization.dispatch import AuthorizedDispatch
-from raftkafka.broker.authorization.permits import Permits
-from raftkafka.broker.authorization.reading import ReadRights
-from raftkafka.broker.authorization.rules import at_controller
-from raftkafka.broker.authorization.table import CONTROLLER_RULES, RULES
-from raftkafka.broker.handlers.envelope import EnvelopeHandler
-from raftkafka.broker.requests.dispatch import routing_table
+from raftkafka.handlers.apis.envelope import EnvelopeHandler
+from raftkafka.handlers.authorization.authorizer import Authorizer
+from raftkafka.handlers.authorization.changes import ChangeRights
+from raftkafka.handlers.authorization.dispatch import AuthorizedDispatch
+from raftkafka.handlers.authorization.permits import Permits
+from raftkafka.handlers.authorization.reading import ReadRights
+from raftkafka.handlers.authorization.rules import at_controller
+from raftkafka.handlers.authorization.table import CONTROLLER_RULES, RULES
+from raftkafka.handlers.requests.dispatch import routing_table
 from raftkafka.metadata.commands import AddAcl, InitializeCluster, RemoveAcl, TakeOffice
 from raftkafka.model.api.acls import DeleteAcls
 from raftkafka.model.api.broker_lifecycle import BrokerHeartbeat

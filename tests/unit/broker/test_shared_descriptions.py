@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.authorization.authorizer import Authorizer
 from raftkafka.broker.configs.view import ConfigView, TopicConfigs
 from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.handlers.authorization.authorizer import Authorizer
 from raftkafka.metadata.command_codec import encode
 from raftkafka.metadata.commands import AddAcl, RemoveAcl
 from raftkafka.metadata.image import Image

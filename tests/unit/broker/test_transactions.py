@@ -7,17 +7,17 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.coordinators.log import CoordinatorLog
-from raftkafka.broker.handlers.transaction_reports import TransactionReports
 from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.jobs.runner import GRACE_S
+from raftkafka.coordinators.common.log import CoordinatorLog
+from raftkafka.coordinators.rules.transactions.records import TransactionRecord
+from raftkafka.coordinators.rules.transactions.transaction import TransactionState
+from raftkafka.handlers.apis.transaction_reports import TransactionReports
 from raftkafka.model.api.transactions import DescribeTransactions, ListTransactions
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ApiError, ErrorCode
-from raftkafka.transaction.records import TransactionRecord
-from raftkafka.transaction.transaction import TransactionState
 from tests.unit.broker.pausing import STEP_MAX, largest_step, pause_often
-from tests.unit.broker.transactions.shop import Shop, shop
+from tests.unit.coordinators.transactions.shop import Shop, shop
 
 __all__ = ["shop"]  # fixtures
 
@@ -190,7 +190,7 @@ async def test_transactions_that_time_out_together_are_aborted_in_slices(shop):
 
 
 async def test_a_description_does_not_grow_with_how_often_a_transaction_is_named(shop, monkeypatch):
-    monkeypatch.setattr("raftkafka.broker.handlers.transaction_reports.ANSWER_MAX_BYTES", 20)
+    monkeypatch.setattr("raftkafka.handlers.apis.transaction_reports.ANSWER_MAX_BYTES", 20)
     await shop.add()
     reports = TransactionReports(node_id=1, transactions=shop.world.transactions, clock=shop.world.clock)
     answer = reports.describe(None, DescribeTransactions(transactional_ids=("shop",) * 3))

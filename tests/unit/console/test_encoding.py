@@ -19,7 +19,7 @@ from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.record.iterate import Record
 from raftkafka.schemas.client import RegistryClient
 from raftkafka.schemas.decoder import Decoded, DecodedRecord
-from tests.unit.registry.round_trips.trip import InProcessSandbox
+from tests.unit.services.registry.round_trips.trip import InProcessSandbox
 
 pytestmark = pytest.mark.long
 

@@ -8,7 +8,7 @@ from raftkafka.console.api.table import ROUTES
 from raftkafka.model.topics import OFFSETS_TOPIC
 from tests.support.rights import grants
 from tests.support.rights.route_table import CALLS, set_scene
-from tests.unit.broker.authorization.simulated_node import REGISTRY_PORT, SimulatedNode
+from tests.unit.handlers.authorization.simulated_node import REGISTRY_PORT, SimulatedNode
 
 pytestmark = pytest.mark.long
 

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.requests.client_quotas import ClientQuotas
+from raftkafka.handlers.requests.client_quotas import ClientQuotas
 from raftkafka.metadata.image import QuotaEntity
 from raftkafka.metadata.quotas import NO_NAME, PRODUCER_BYTE_RATE, REQUEST_PERCENTAGE
 from raftkafka.ports.probe import NullProbe

@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.authorization.authorizer import Authorizer
-from raftkafka.broker.authorization.permits import Permits
 from raftkafka.broker.metadata_store import MetadataStore
+from raftkafka.handlers.authorization.authorizer import Authorizer
+from raftkafka.handlers.authorization.permits import Permits
 from raftkafka.metadata.command_codec import encode
 from raftkafka.metadata.commands import AddAcl, RemoveAcl
 from raftkafka.model.api.produce import Produce

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftkafka.group.subscriptions import Subscriptions
+from raftkafka.coordinators.rules.groups.subscriptions import Subscriptions
 from raftkafka.model.consumer_protocol import (
     Assignment,
     Subscription,

@@ -24,4 +24,4 @@ def test_a_node_without_traces_loads_nothing_of_them() -> None:
     loaded = set(done.stdout.split())
     assert "raftkafka.node.assembly" in loaded
     assert not {name for name in loaded if name.partition(".")[0] in {"opentelemetry", "google", "requests"}}
-    assert not loaded & {"raftkafka.broker.requests.tracing", "raftkafka.adapters.tracing.export"}
+    assert not loaded & {"raftkafka.handlers.requests.tracing", "raftkafka.adapters.tracing.export"}

@@ -3,9 +3,9 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from raftkafka.broker.shares import open_batches
-from raftkafka.broker.shares.batches import Batches
-from raftkafka.broker.shares.open_batches import OpenBatches
+from raftkafka.coordinators.shares import open_batches
+from raftkafka.coordinators.shares.batches import Batches
+from raftkafka.coordinators.shares.open_batches import OpenBatches
 from raftkafka.record import excerpts
 from raftkafka.record.build import encode_records
 from raftkafka.record.compression import CODECS

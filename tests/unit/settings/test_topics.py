@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 import raftkafka
-from raftkafka.broker.links.controller.metadata.config_translation import is_needed
 from raftkafka.model.frozen import frozen
+from raftkafka.services.links.controller.metadata.config_translation import is_needed
 from raftkafka.settings.dynamic import not_dynamic, overlaid
 from raftkafka.settings.load import load
 from raftkafka.settings.topics import TOPIC_CONFIGS, broker_value, by_name, overridden
@@ -55,7 +55,11 @@ def test_a_mirror_inherits_only_a_value_that_differs_from_ours():
 def test_the_field_of_each_config_is_read():
     """`log_config` fills every field, so that alone does not give a config its effect."""
     package = Path(raftkafka.__file__).parent
-    paths = [path for folder in ("broker", "record", "storage") for path in (package / folder).rglob("*.py")]
+    paths = [
+        path
+        for folder in ("broker", "coordinators", "handlers", "services", "record", "storage")
+        for path in (package / folder).rglob("*.py")
+    ]
     source = "".join(path.read_text(encoding="utf-8") for path in paths)
     unread = [each.name for each in fields(TopicValues) if not re.search(rf"\.{each.name}\b", source)]
     assert not unread, "use these fields, or declare their configs as ignored"

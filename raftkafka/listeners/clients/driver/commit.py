@@ -1,8 +1,8 @@
-"""OffsetCommit in the driver: it joins the codecs of both protocols to `broker.groups.committing`."""
+"""OffsetCommit in the driver: it joins the codecs of both protocols to `coordinators.groups.committing`."""
 
 from typing import Any, Final
 
-from raftkafka.broker.groups.committing import Committing
+from raftkafka.coordinators.groups.committing import Committing
 from raftkafka.listeners.clients.driver.server import ROUND_ROWS_MAX, Server
 from raftkafka.model.api import Response
 from raftkafka.model.api.committed_offsets import OffsetCommit

@@ -5,8 +5,8 @@ from functools import cached_property
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from raftkafka.broker.requests.client_quotas import ClientQuotas
-from raftkafka.broker.requests.services import Routes
+from raftkafka.handlers.requests.client_quotas import ClientQuotas
+from raftkafka.handlers.requests.services import Routes
 from raftkafka.listeners.clients.driver.server import Server
 from raftkafka.model.api import Request
 from raftkafka.model.api.committed_offsets import OffsetCommit

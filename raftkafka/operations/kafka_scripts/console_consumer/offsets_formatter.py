@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from raftkafka.group.records import CommittedOffset, OffsetRecord, decode
+from raftkafka.coordinators.rules.groups.records import CommittedOffset, OffsetRecord, decode
 from raftkafka.model.errors import ProtocolError
 from raftkafka.operations.kafka_scripts.console_consumer.formatter import FormatError, Formatter
 from raftkafka.record.iterate import Record

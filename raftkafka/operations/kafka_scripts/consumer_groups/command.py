@@ -109,7 +109,7 @@ def main(parsed: Parsed) -> int:
 
 def _validate(regex: str) -> int:
     """Apply the coordinator's check of a subscription. Exit code 0 in either case, as in Kafka."""
-    from raftkafka.broker.groups.regexes import compile_regex
+    from raftkafka.coordinators.groups.regexes import compile_regex
     from raftkafka.model.errors import ApiError
 
     try:

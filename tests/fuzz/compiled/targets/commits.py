@@ -2,7 +2,7 @@
 
 import uuid
 
-from raftkafka.group.commits import check_rows
+from raftkafka.coordinators.rules.groups.commits import check_rows
 from raftkafka.wire.kafka import commit
 from raftkafka.wire.kafka.cursor import Cursor
 from raftkafka.wire.kafka.output import Output

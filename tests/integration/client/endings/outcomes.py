@@ -10,7 +10,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from raftkafka.client import BlockingProducer
-from raftkafka.group.records import OffsetRecord, decode
+from raftkafka.coordinators.rules.groups.records import OffsetRecord, decode
 from raftkafka.testing import BlockingCluster
 from tests.integration.client.endings import generated
 from tests.integration.client.endings.drawing import Program

@@ -6,9 +6,9 @@ import pytest
 
 from raftkafka.adapters.source import connection
 from raftkafka.adapters.source.connection import BrokerConnection, Options
-from raftkafka.broker.links.source_cluster import is_unsupported
 from raftkafka.client.connection.address import Address
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.services.links.source_cluster import is_unsupported
 from raftkafka.wire.kafka import client as wire
 
 ONLY_ITSELF = [{"key": wire.API_VERSIONS.key, "low": 0, "high": 3}]

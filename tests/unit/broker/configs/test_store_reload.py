@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.broker.handlers.configs import ConfigsHandler
+from raftkafka.handlers.apis.configs import ConfigsHandler
 from raftkafka.model.api.configs import (
     AlterableConfig,
     AlterConfigs,

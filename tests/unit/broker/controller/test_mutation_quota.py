@@ -7,13 +7,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.authorization.authorizer import Authorizer
-from raftkafka.broker.authorization.changes import ChangeRights
 from raftkafka.broker.controller import mutation_quota
 from raftkafka.broker.controller.mutation_quota import MutationQuota
-from raftkafka.broker.handlers.envelope import EnvelopeHandler
-from raftkafka.broker.handlers.metered_changes import forward_metered, metered_client
-from raftkafka.broker.requests.client_quotas import THROTTLE_MAX_S
+from raftkafka.handlers.apis.envelope import EnvelopeHandler
+from raftkafka.handlers.apis.metered_changes import forward_metered, metered_client
+from raftkafka.handlers.authorization.authorizer import Authorizer
+from raftkafka.handlers.authorization.changes import ChangeRights
+from raftkafka.handlers.requests.client_quotas import THROTTLE_MAX_S
 from raftkafka.metadata.commands import AddAcl, AlterClientQuotas, InitializeCluster, TakeOffice
 from raftkafka.metadata.decide import Decision
 from raftkafka.metadata.image import ANY_NAME, NO_NAME, Image, QuotaEntity

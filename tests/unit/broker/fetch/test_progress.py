@@ -9,13 +9,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.tiering import block_reads
 from raftkafka.model.api.fetch import Fetch, FetchPartition
 from raftkafka.model.context import RequestContext
 from raftkafka.record.build import encode_records
 from raftkafka.record.header import HEADER_BYTES, TRANSACTIONAL, iter_headers, read_header, stamp
 from raftkafka.record.markers import Marker, encode_marker
 from raftkafka.record.rewrite import emptied, placeholder, rebuild
+from raftkafka.services.tiering import block_reads
 from raftkafka.storage.read import runs
 from raftkafka.storage.read.planned_read import ReadResult
 from raftkafka.storage.replica import append_rules

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from raftkafka.broker.fetch import request
-from raftkafka.broker.handlers.delete_records import delete_records_before
+from raftkafka.handlers.apis.delete_records import delete_records_before
 from raftkafka.model.api.fetch import READ_COMMITTED
 from raftkafka.model.errors import ErrorCode
 from raftkafka.record.markers import Marker

@@ -6,11 +6,11 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.coordinators.timers import Timers
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.logs.cleaner import LogCleaner
 from raftkafka.broker.logs.log_opener import LogOpener
 from raftkafka.broker.partitions.partition import Partition
+from raftkafka.coordinators.common.timers import Timers
 from raftkafka.storage.cleanup.log_cleanup import LogCleanup
 
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from raftkafka.broker.handlers.delete_records import delete_records_before
 from raftkafka.broker.logs import log_dir, retention
+from raftkafka.handlers.apis.delete_records import delete_records_before
 from raftkafka.metadata.commands import ElectUncleanLeader, UnfenceBroker
 from raftkafka.model.api.broker_lifecycle import HeldLogs, OfflineReplica
 from raftkafka.model.errors import (

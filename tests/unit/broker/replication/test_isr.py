@@ -6,11 +6,11 @@ import asyncio
 
 import pytest
 
-from raftkafka.broker.handlers.delete_records import delete_records_before
 from raftkafka.broker.jobs.problems import node_problems
 from raftkafka.broker.jobs.task_kinds import TaskKind
 from raftkafka.broker.replication.isr import IsrProposer
 from raftkafka.broker.replication.progress import on_replica_fetch
+from raftkafka.handlers.apis.delete_records import delete_records_before
 from raftkafka.metadata.decide import partitions
 from raftkafka.model.errors import ApiError, ErrorCode
 from raftkafka.model.ids import NodeId

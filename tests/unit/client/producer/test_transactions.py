@@ -18,13 +18,13 @@ from raftkafka.client import (
     TransactionStateError,
 )
 from raftkafka.client.types import NotRunningError
+from raftkafka.coordinators.rules.transactions import decide
 from raftkafka.model.api.groups import KEY_TYPE_TRANSACTION, Coordinator, FindCoordinator, FindCoordinatorResponse
 from raftkafka.model.api.produce import Produce, ProduceResponse
 from raftkafka.model.api.producers import InitProducerId, InitProducerIdResponse
 from raftkafka.model.api.transactions import EndTxn, EndTxnResponse
 from raftkafka.model.errors import ConfigurationError, ErrorCode
 from raftkafka.record.header import iter_headers
-from raftkafka.transaction import decide
 
 
 class Transactions:

@@ -7,10 +7,10 @@ from hypothesis import strategies as st
 
 from raftkafka.client.share.lots import Lot, in_batches
 from raftkafka.client.types import TopicPartition
+from raftkafka.coordinators.rules.shares.acknowledgements import check_form, runs
 from raftkafka.model.api.share_fetch import AcknowledgeType, AcquiredRecords, ShareFetchPartitionResponse
 from raftkafka.model.ids import TopicIdPartition
 from raftkafka.record.build import encode_records
-from raftkafka.share.acknowledgements import check_form, runs
 
 KEY = TopicIdPartition(bytes(16), 0)
 

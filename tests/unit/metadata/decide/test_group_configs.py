@@ -7,7 +7,7 @@ import json
 import pytest
 
 from raftkafka.broker.configs.view import ConfigView, GroupConfigsView
-from raftkafka.broker.groups.configs import GroupConfigs
+from raftkafka.coordinators.groups.configs import GroupConfigs
 from raftkafka.metadata import snapshot
 from raftkafka.metadata.apply import apply
 from raftkafka.metadata.changes import Changes

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftkafka.broker.handlers.users import checked
 from raftkafka.client.admin.file_admin import FileAdministration
+from raftkafka.handlers.apis.users import checked
 from raftkafka.metadata.image import Image
 from raftkafka.model.api.scram import CheckedPassword, CheckPasswordsResponse, PasswordProof
 from raftkafka.model.errors import ApiError, ErrorCode

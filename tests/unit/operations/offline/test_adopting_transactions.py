@@ -14,8 +14,10 @@ from typing import Final
 import pytest
 
 from raftkafka.adapters.disk.os_disk import OsDisk
-from raftkafka.group.effects import GroupLimits, Now
-from raftkafka.group.loading import LoadedGroups
+from raftkafka.coordinators.rules.groups.effects import GroupLimits, Now
+from raftkafka.coordinators.rules.groups.loading import LoadedGroups
+from raftkafka.coordinators.rules.transactions.loading import LoadedTransactions
+from raftkafka.coordinators.rules.transactions.transaction import TransactionState
 from raftkafka.model.errors import StartupError
 from raftkafka.model.ids import GroupId, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition
 from raftkafka.operations.offline import adopting
@@ -31,8 +33,6 @@ from raftkafka.storage.config import LogConfig
 from raftkafka.storage.directory import checkpoint
 from raftkafka.storage.directory.state import LogState
 from raftkafka.storage.log import Log
-from raftkafka.transaction.loading import LoadedTransactions
-from raftkafka.transaction.transaction import TransactionState
 from tests.support.partitions.kafka_logs import OPEN_FROM, forget
 from tests.support.paths import GOLDEN
 

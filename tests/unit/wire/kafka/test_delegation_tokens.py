@@ -6,7 +6,7 @@ import struct
 
 import pytest
 
-from raftkafka.broker.handlers.delegation_tokens import refuse
+from raftkafka.handlers.apis.delegation_tokens import refuse
 from raftkafka.model.context import RequestContext
 from raftkafka.model.errors import ErrorCode
 from raftkafka.wire.kafka.apis import VERSIONS

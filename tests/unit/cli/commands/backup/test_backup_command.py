@@ -10,7 +10,6 @@ from dataclasses import replace
 
 import pytest
 
-from raftkafka.broker.backup.controller.point_choice import choose_point
 from raftkafka.cli.commands.backup import command, following
 from raftkafka.cli.commands.backup.source import source_of
 from raftkafka.cli.commands.consume.times import Time
@@ -28,6 +27,7 @@ from raftkafka.model.backup import (
     RestoreState,
 )
 from raftkafka.model.errors import ApiError, ErrorCode
+from raftkafka.services.backup.controller.point_choice import choose_point
 from raftkafka.storage.backup.names import PointId
 
 PLAN = RestoreReport(cluster_id="c", time_ms=1_700_000_000_123, topics=1, partitions=2, notes=("fewer replicas",))

@@ -14,10 +14,10 @@ from raftkafka.cli.commands.schema import command
 from raftkafka.model.api.registry import AskRegistry
 from raftkafka.model.errors import RaftKafkaError
 from raftkafka.operations.terminal import session
-from raftkafka.registry.decision import decide
-from raftkafka.registry.records import decode
-from raftkafka.registry.state import State
 from raftkafka.schemas.errors import Code, RegistryError
+from raftkafka.services.registry.decision import decide
+from raftkafka.services.registry.records import decode
+from raftkafka.services.registry.state import State
 
 RIGHTS = SimpleNamespace(may=lambda *_: True, admits=lambda *_: True)
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from raftkafka.group.records import CommittedOffset, GroupRecord, OffsetRecord, encode
-from raftkafka.group.share.records import Kind
+from raftkafka.coordinators.rules.groups.records import CommittedOffset, GroupRecord, OffsetRecord, encode
+from raftkafka.coordinators.rules.groups.share.records import Kind
 from raftkafka.model.ids import GroupId, LeaderEpoch, Offset, PartitionIndex, TimestampMs
 from raftkafka.operations.kafka_scripts.console_consumer.formatter import FormatError
 from raftkafka.operations.kafka_scripts.console_consumer.offsets_formatter import OffsetsFormatter

@@ -1,0 +1,1 @@
+"""The states of the coordinators, their transitions and their records. Pure."""
